@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use milena_sim::campaign::{How, Outcome, execute};
 use milena_sim::plan::Plan;
 
-const ENDED: &str = "a broker's process ended, and nobody waited for its session";
+const ENDED: &str = "a broker was fenced as soon as its process ended";
 const FENCED: &str = "a broker's session expired";
 
 /// Three nodes for twenty seconds, with these faults.

@@ -717,7 +717,7 @@ impl Cluster {
     }
 
     /// The partitions without a leader of topics that were created under faults, according to a node that serves.
-    /// Nobody may know whether such a log was created. Records acknowledged there are still compared with what is
+    /// It may be unknown whether such a log was created. Records acknowledged there are still compared with what is
     /// read at the end.
     pub(crate) async fn new_leaderless_partitions(&self) -> Vec<PlanPartition> {
         let Some(serving) = self.members().find(|member| member.running().is_some()) else {

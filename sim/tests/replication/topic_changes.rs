@@ -204,7 +204,7 @@ fn a_replaced_disk_is_filled_from_a_log_that_starts_inside_a_batch() {
 
 #[test]
 fn deleted_records_are_gone_on_every_member() {
-    seeds(8, &["who deleted records waited for followers"], |seed| {
+    seeds(8, &["DeleteRecords waited for followers"], |seed| {
         run(seed, LIMIT, move |world: World| async move {
             let cluster = Cluster::start(&world, "").await;
             cluster.write(0, 60, 5).await;

@@ -158,7 +158,7 @@ impl ActiveController {
 
     /// Ends this epoch. It is unknown whether the waiting requests took effect.
     pub(crate) fn resign(self, error: NotController) {
-        sometimes!("a controller left office with replies waiting", !self.pending.is_empty());
+        sometimes!("a controller resigned with replies waiting", !self.pending.is_empty());
         for pending in self.pending {
             let _ = pending.answer.send(Err(error));
         }

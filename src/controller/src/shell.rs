@@ -166,7 +166,7 @@ impl Shell {
                     return Ok(());
                 }
                 tracing::info!("this node is the active controller in epoch {}", leadership.epoch);
-                sometimes!("a controller took office");
+                sometimes!("a controller became active");
                 let active = ActiveController::new(leadership.epoch, self.settings.clone(), &self.committed);
                 let active = self.active.insert(active);
                 active.activate(self.log.as_ref(), self.runtime.now()).await

@@ -370,10 +370,7 @@ impl Decide for Metadata {
         let has_ended = |id: &NodeId| {
             self.image.broker(*id).is_some_and(|broker| self.sessions.has_ended(*id, broker.epoch))
         };
-        sometimes!(
-            "a broker's process ended, and nobody waited for its session",
-            expired.iter().any(has_ended)
-        );
+        sometimes!("a broker was fenced as soon as its process ended", expired.iter().any(has_ended));
         let decision = match expired[..] {
             [_, ..] => decide::fence_expired(&self.image, &self.settings, &expired),
             [] => self.elect(now.monotonic),

@@ -29,7 +29,7 @@ pub enum Request {
         version: i16,
         /// The request.
         request: InitProducerIdRequest,
-        /// A new producer id, which nobody else gets.
+        /// A new producer id, unique in the cluster.
         new_producer_id: ProducerId,
     },
     /// Adds partitions to one transaction, or looks for them there. See
@@ -70,7 +70,7 @@ pub enum Request {
         /// Partitions without a leader are not deleted.
         partitions: Vec<TopicPartition>,
     },
-    /// Brings new producer ids, which nobody else gets, after [`Job::AllocateProducerIds`].
+    /// Brings new producer ids, unique in the cluster, after [`Job::AllocateProducerIds`].
     ProducerIds(Vec<ProducerId>),
     /// The feature `transaction.version` has a new level.
     TransactionVersion(i16),

@@ -77,7 +77,7 @@ async fn until_deleted(
     if low_watermark >= to {
         return Ok(low_watermark);
     }
-    sometimes!("who deleted records waited for followers");
+    sometimes!("DeleteRecords waited for followers");
     let waiting = broker.purgatory.add(Kind::Replication, vec![partition.id], deadline).await;
     loop {
         low_watermark = partition.low_watermark().await?.offset();

@@ -116,7 +116,7 @@ impl Scrubber {
         let mut writer = partition.writer.lock().await;
         if let Some(log) = writer.as_mut() {
             let found = log.apply_scrub(scrubbed);
-            sometimes!("scrubbing found damage that nobody had met", found > 0);
+            sometimes!("scrubbing found damage before any reader", found > 0);
             partition.state.with(|state| state.show(log.view())).await;
         }
         drop(writer);

@@ -19,7 +19,7 @@ use crate::partition::{Partition, State};
 /// The message to producers while the disk is full.
 const DISK_FULL: &str = "The disk is full: topics can be read and not written until there is space again.";
 
-/// Who appends.
+/// The source of an append.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Origin {
     /// A client. A verification permits the first batch of a transaction.

@@ -1,5 +1,5 @@
 //! The producers whose transaction is not open in a partition yet, while the transaction coordinator is asked whether
-//! the partition belongs to it (KIP-890). Without this, a delayed batch could open a transaction that nobody ends. Pure.
+//! the partition belongs to it (KIP-890). Without this, a delayed batch could open a transaction that never ends. Pure.
 //!
 //! The marker of a transaction ends the verification, so that a batch that was verified before the marker cannot be
 //! appended after it.

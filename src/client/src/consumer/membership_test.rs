@@ -204,7 +204,7 @@ fn an_expired_member_loses_its_partitions_and_joins_when_the_application_goes_on
     }
     let mut idle = Test::eager().stable(&[]);
     let (_, request) = Test::join(idle.refuse_beat(ErrorCode::IllegalGeneration));
-    assert_eq!(&*request.member_id, "me", "the member is still known, and nobody must be waited for");
+    assert_eq!(&*request.member_id, "me", "the member is still known, so the group need not wait");
 }
 
 #[test]

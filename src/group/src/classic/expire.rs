@@ -94,7 +94,7 @@ impl Classic {
         }
     }
 
-    /// Removes members that did not ask for their assignment in time. If the leader is one of them, nobody
+    /// Removes members that did not ask for their assignment in time. If the leader is one of them, no member
     /// else has got an assignment.
     fn expire_syncs(&mut self, turn: &mut Turn<'_>) {
         if let Phase::Stable { sync_until } = &mut self.phase {

@@ -1,4 +1,4 @@
-//! JoinGroup: who may join, and what a join changes.
+//! JoinGroup: which members may join, and what a join changes.
 
 use std::time::Duration;
 
@@ -137,8 +137,8 @@ impl Classic {
         }
         self.update_member(member_id, request);
         self.wait_for_members(turn, member_id, token);
-        let who = if is_leader { "the leader" } else { "a member" };
-        self.rebalance(turn, format_args!("{who} joined again, reason: {}", join.reason()));
+        let role = if is_leader { "the leader" } else { "a member" };
+        self.rebalance(turn, format_args!("{role} joined again, reason: {}", join.reason()));
     }
 
     /// Adds a member to the group, which rebalances.

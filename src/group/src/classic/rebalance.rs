@@ -66,7 +66,7 @@ impl Classic {
         }
     }
 
-    /// Completes the join phase when nobody is missing. Groups that were empty wait for their delay.
+    /// Completes the join phase when no member is missing. Groups that were empty wait for their delay.
     pub(super) fn complete_join_if_ready(&mut self, turn: &mut Turn<'_>) {
         if matches!(self.phase, Phase::Preparing { initial: None, .. }) && self.has_all_joined() {
             self.complete_join(turn);
@@ -114,7 +114,7 @@ impl Classic {
         self.phase = Phase::Empty;
         self.protocol = None;
         self.leader = None;
-        // nobody needs to know of a group that never had an assignment
+        // a group that never had an assignment needs no record
         if self.is_recorded || turn.has_offsets {
             turn.note(format_args!("is empty in generation {}", self.generation));
             let record = self.to_record(turn.group_id, turn.now.wall, |_, _| Bytes::new());

@@ -1,4 +1,4 @@
-//! OffsetCommit: who may commit, and the records.
+//! OffsetCommit: which clients may commit, and the records.
 
 use milena_types::ErrorCode;
 use milena_wire::Str;

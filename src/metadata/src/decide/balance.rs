@@ -26,7 +26,7 @@ pub(crate) fn balance_leaders(image: &Image) -> Decision {
         candidates.filter_map(|(topic, index)| elect(image, Election::Preferred, topic, index).ok());
     decision.records.extend(elected.take(ELECTIONS_MAX).map(MetadataRecord::PartitionChange));
     if !decision.records.is_empty() {
-        sometimes!("leaders went back to who is preferred");
+        sometimes!("leadership returned to preferred replicas");
         decision
             .note(format!("{} partitions are led by their preferred replicas again", decision.records.len()));
     }

@@ -24,7 +24,7 @@ pub(crate) fn elect_uncleanly(image: &Image, settings: &Settings) -> Decision {
     let elected = allowed.filter_map(|(topic, index)| elect(image, Election::Unclean, topic, index).ok());
     decision.records.extend(elected.take(ELECTIONS_MAX).map(MetadataRecord::PartitionChange));
     if !decision.records.is_empty() {
-        sometimes!("an unclean election was allowed where nobody led");
+        sometimes!("an unclean election was allowed for a leaderless partition");
         let count = decision.records.len();
         decision.warn(format!(
             "{count} partitions without a leader got one that may lack records, as their topics allow"

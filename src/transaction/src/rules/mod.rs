@@ -50,7 +50,7 @@ pub(crate) struct Context<'a> {
     pub producer_ids: &'a mut ProducerIds,
 }
 
-/// The state, if `producer` is the current one. Nobody has the epoch that fenced the last producer.
+/// The state, if `producer` is the current one. No client has the epoch that fenced the last producer.
 fn state_of(existing: Option<&Transaction>, producer: Producer) -> Result<&Transaction, ErrorCode> {
     let state = existing.ok_or(ErrorCode::InvalidProducerIdMapping)?;
     if state.producer_id != producer.0 {

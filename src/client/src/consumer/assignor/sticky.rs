@@ -1,5 +1,5 @@
 //! `cooperative-sticky`: members keep their partitions as far as the balance allows. A partition that moves
-//! is assigned to nobody at first: its owner sees that, gives it up and joins again, and then it gets the new
+//! is left unassigned at first: its owner sees that, gives it up and joins again, and then it gets the new
 //! owner.
 //!
 //! The result is balanced: no partition can move to a subscribed member that has at least two fewer.
