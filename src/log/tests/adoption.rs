@@ -1,8 +1,9 @@
 //! Tests that opening a log reads little more than unsynced data, and that the transaction state survives
 //! every restart.
 
-mod support;
-
+use crate::support::disk::CrashDisk;
+use crate::support::run::{World, block_on};
+use crate::support::{DIR, SMALL, batch};
 use milena_batch::{Batch, BatchBuilder, Compression, EndMarker};
 use milena_log::index::{BatchShape, IndexBuilder, encode_offsets, encode_times};
 use milena_log::names::{SegmentFile, segment_file};
@@ -12,9 +13,6 @@ use milena_types::{
     HighWatermark, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp, Uuid,
 };
 use proptest::prelude::*;
-use support::disk::CrashDisk;
-use support::run::{World, block_on};
-use support::{DIR, SMALL, batch};
 
 /// The bytes of a rolled segment's files that opening may read: the ends of its indexes, and the headers of
 /// its first and last batches.
@@ -37,7 +35,7 @@ fn open(disk: &CrashDisk, is_clean: bool) -> Result<(Log, RecoveryReport), LogEr
 fn closed(batches: u32, size: usize) -> CrashDisk {
     let disk = CrashDisk::new(3);
     let mounted = disk.mount();
-    let points = support::points(&mounted).unwrap();
+    let points = crate::support::points(&mounted).unwrap();
     let config = LogConfig { segment_bytes: 1 << 20, ..SMALL };
     block_on(async {
         let mut log = Log::create_with(&mounted, &points, DIR, Uuid::ONE, config).await.unwrap();
@@ -76,7 +74,7 @@ fn after_a_crash_only_segments_from_the_recovery_point_on_are_read() {
     assert!(read < bound, "{read} bytes of {}", log.size());
     // only for the first opening of a log, because a crash may have followed
     let mounted = disk.mount();
-    let points = support::points(&mounted).unwrap();
+    let points = crate::support::points(&mounted).unwrap();
     points.trust_clean_shutdown();
     let again = || block_on(Log::open_with(&mounted, &points, DIR, SMALL, Timestamp(0))).unwrap().1;
     assert_eq!(again().bytes_scanned, 0);
@@ -88,7 +86,7 @@ fn an_index_with_few_entries_is_valid_with_a_large_interval() {
     let config = LogConfig { segment_bytes: 1 << 20, index_interval_bytes: 400_000, ..SMALL };
     let disk = CrashDisk::new(3);
     let mounted = disk.mount();
-    let points = support::points(&mounted).unwrap();
+    let points = crate::support::points(&mounted).unwrap();
     block_on(async {
         let mut log = Log::create_with(&mounted, &points, DIR, Uuid::ONE, config).await.unwrap();
         for n in 0..300 {
@@ -99,7 +97,7 @@ fn an_index_with_few_entries_is_valid_with_a_large_interval() {
     });
     disk.power_loss_losing_all();
     let mounted = disk.mount();
-    let points = support::points(&mounted).unwrap();
+    let points = crate::support::points(&mounted).unwrap();
     points.trust_clean_shutdown();
     let (_, report) = block_on(Log::open_with(&mounted, &points, DIR, config, Timestamp(0))).unwrap();
     assert!(report.segments > 2);
@@ -111,7 +109,7 @@ fn indexes_dropped_to_save_memory_are_rebuilt_correctly() {
     const BATCHES: i64 = 60_000;
     let config = LogConfig { index_interval_bytes: 0, ..SMALL };
     let disk = CrashDisk::new(3);
-    drop(support::create(&disk.mount(), DIR).unwrap());
+    drop(crate::support::create(&disk.mount(), DIR).unwrap());
     let mut len = 0;
     let mut expected = Vec::new();
     for base in (0..5).map(|number| Offset(number * BATCHES)) {
@@ -131,7 +129,7 @@ fn indexes_dropped_to_save_memory_are_rebuilt_correctly() {
         expected.push((base, index));
     }
     let mounted = disk.mount();
-    let points = support::points(&mounted).unwrap();
+    let points = crate::support::points(&mounted).unwrap();
     let before = disk.bytes_read();
     let opened = block_on(Log::open_with(&mounted, &points, DIR, config, Timestamp(0)));
     let (log, report) = opened.unwrap();
@@ -259,7 +257,7 @@ impl Test {
     fn new(seed: u64) -> Test {
         let disk = CrashDisk::new(seed);
         let mounted = disk.mount();
-        let points = support::points(&mounted).unwrap();
+        let points = crate::support::points(&mounted).unwrap();
         let log = block_on(Log::create_with(&mounted, &points, DIR, Uuid::ONE, SMALL)).unwrap();
         Test { disk, points, log: Some(log), entries: Vec::new(), synced: 0 }
     }
@@ -293,7 +291,7 @@ impl Test {
         self.log = None;
         self.disk.power_loss();
         let mounted = self.disk.mount();
-        self.points = support::points(&mounted).unwrap();
+        self.points = crate::support::points(&mounted).unwrap();
         if is_clean {
             self.points.trust_clean_shutdown();
         }

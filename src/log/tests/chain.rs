@@ -2,17 +2,15 @@
 //! before the first batch whose header does not fit its neighbours, no read can start there, and later
 //! batches are served.
 
-mod support;
-
 use std::collections::BTreeSet;
 
+use crate::support::disk::CrashDisk;
+use crate::support::run::{block_on, off_lane};
+use crate::support::{DIR, batch};
 use milena_batch::{Batch, BatchHeader};
 use milena_log::{FileSlice, Log, LogView, ReadError};
 use milena_types::{LeaderEpoch, Offset, Timestamp};
 use proptest::prelude::*;
-use support::disk::CrashDisk;
-use support::run::{block_on, off_lane};
-use support::{DIR, batch};
 
 const FIRST: &str = "orders-0/00000000000000000000.log";
 const SECOND: &str = "orders-0/00000000000000000012.log";
@@ -21,7 +19,7 @@ const LEN: usize = 553;
 
 /// A log with `batches` batches of 4 records, 3 batches per segment. The epoch is 3 up to offset 20, then 5.
 fn log(disk: &CrashDisk, batches: u32) -> Log {
-    let mut log = support::create(&disk.mount(), DIR).unwrap();
+    let mut log = crate::support::create(&disk.mount(), DIR).unwrap();
     for n in 0..batches {
         let epoch = LeaderEpoch(if n < 5 { 3 } else { 5 });
         block_on(log.append(vec![batch(n, 4, 114, 1000)], epoch, Timestamp(0))).unwrap();

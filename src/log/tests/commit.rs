@@ -3,16 +3,14 @@
 
 #![allow(clippy::disallowed_types, reason = "results are shared with synchronous callbacks")]
 
-mod support;
-
 use std::sync::{Arc, Mutex};
 
+use crate::support::disk::CrashDisk;
+use crate::support::run::{World, block_on};
+use crate::support::{SMALL, batch};
 use milena_log::{Committer, Log, RecoveryPoints, SyncFailed};
 use milena_runtime::{Disk, Lane};
 use milena_types::{LeaderEpoch, LogEndOffset, Offset, Timestamp, Uuid};
-use support::disk::CrashDisk;
-use support::run::{World, block_on};
-use support::{SMALL, batch};
 
 type Heard = Arc<Mutex<Vec<(u32, Result<LogEndOffset, SyncFailed>)>>>;
 
@@ -30,7 +28,7 @@ impl Test {
     fn new() -> Test {
         let (world, disk) = (World::default(), CrashDisk::new(1));
         let mounted: Arc<dyn Disk> = disk.mount();
-        let points = support::points(&mounted).unwrap();
+        let points = crate::support::points(&mounted).unwrap();
         let create = |dir| block_on(Log::create_with(&mounted, &points, dir, Uuid::ONE, SMALL)).unwrap();
         let logs = vec![create("a-0"), create("b-0")];
         let committer = Committer::start(&world.runtime(), Lane::Data, mounted.clone());
@@ -71,7 +69,7 @@ fn pending_submissions_share_one_sync_and_complete_in_order() {
     assert_eq!(test.heard(), [(0, Ok(1)), (1, Ok(1)), (2, Ok(2)), (3, Ok(3)), (4, Ok(2))]);
     assert_eq!(test.points.get("a-0"), Offset(3));
     test.disk.power_loss_losing_all();
-    let (log, _) = support::open(&test.disk.mount(), "a-0").unwrap();
+    let (log, _) = crate::support::open(&test.disk.mount(), "a-0").unwrap();
     assert_eq!(log.log_end_offset().offset(), Offset(3));
 }
 
@@ -102,7 +100,7 @@ fn the_directory_of_a_new_segment_is_synced_before_its_records_count_as_durable(
     let synced = &test.disk.synced_dirs()[before..];
     assert_eq!(synced, ["a-0", "a-0"], "once for the leader epoch checkpoint, once for the segment");
     test.disk.power_loss_losing_all();
-    let (log, _) = support::open(&test.disk.mount(), "a-0").unwrap();
+    let (log, _) = crate::support::open(&test.disk.mount(), "a-0").unwrap();
     assert_eq!(log.log_end_offset().offset(), Offset(4));
 }
 

@@ -2,11 +2,12 @@
 //! consumers can continue from any offset; and a cleaning that is interrupted at any disk operation leaves
 //! either the old or the new log.
 
-mod support;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use crate::support::disk::CrashDisk;
+use crate::support::run::{World, block_on};
+use crate::support::{DIR, SMALL};
 use milena_batch::{Batch, BatchBuilder, Compression, EndMarker, Limits, Record};
 use milena_log::clean::{CleanError, CleanRules, KeyMemory, KeySecret, TaskContext, Throttle};
 use milena_log::txn_index::AbortedTxn;
@@ -14,9 +15,6 @@ use milena_log::{Log, LogConfig, RecoveryPoints};
 use milena_runtime::Disk;
 use milena_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp, Uuid};
 use proptest::prelude::*;
-use support::disk::CrashDisk;
-use support::run::{World, block_on};
-use support::{DIR, SMALL};
 
 const CONFIG: LogConfig = LogConfig { compacted: true, segment_bytes: 700, ..SMALL };
 const RULES: CleanRules =
@@ -85,7 +83,7 @@ impl Test {
     fn new(seed: u64) -> Test {
         let disk = CrashDisk::new(seed);
         let mounted = disk.mount();
-        let points = support::points(&mounted).unwrap();
+        let points = crate::support::points(&mounted).unwrap();
         let log = block_on(Log::create_with(&mounted, &points, DIR, Uuid::ONE, CONFIG)).unwrap();
         Test {
             disk,
@@ -161,7 +159,7 @@ impl Test {
 
     fn reopen(&mut self) {
         self.mounted = self.disk.mount();
-        self.points = support::points(&self.mounted).unwrap();
+        self.points = crate::support::points(&self.mounted).unwrap();
         let opened = Log::open_with(&self.mounted, &self.points, DIR, CONFIG, Timestamp(0));
         let (log, report) = block_on(opened).unwrap();
         (self.log, self.adopted) = (log, report.segments_adopted);
@@ -371,7 +369,7 @@ fn a_log_with_holes_opens_after_its_topic_is_no_longer_compacted() {
         test.disk.heal();
         test.disk.kill();
         test.mounted = test.disk.mount();
-        test.points = support::points(&test.mounted).unwrap();
+        test.points = crate::support::points(&test.mounted).unwrap();
         let config = LogConfig { compacted: false, ..CONFIG };
         let opened = Log::open_with(&test.mounted, &test.points, DIR, config, Timestamp(0));
         test.log = block_on(opened).unwrap_or_else(|error| panic!("interrupted at {at}: {error}")).0;

@@ -1,14 +1,12 @@
 //! Tests that the producers of deleted records stay known. After a producer's records are deleted, only
 //! snapshots have its next sequence, and a leader without that state accepts any sequence (KIP-98).
 
-mod support;
-
+use crate::support::disk::CrashDisk;
+use crate::support::run::{World, block_on};
+use crate::support::{DIR, SMALL, batch, produced};
 use milena_log::{Committer, Log, LogConfig, RecoveryPoints, Retention};
 use milena_runtime::Lane;
 use milena_types::{LeaderEpoch, Offset, ProducerId, Timestamp, Uuid};
-use support::disk::CrashDisk;
-use support::run::{World, block_on};
-use support::{DIR, SMALL, batch, produced};
 
 const PRODUCER: ProducerId = ProducerId(7);
 /// Retention that deletes everything, the active segment included.
@@ -18,7 +16,7 @@ const EVERYTHING: LogConfig = LogConfig { retention: Retention { delete: true, m
 /// latter fill a segment. All records are synced, but the recovery point is not written yet.
 fn log_of(disk: &CrashDisk, others: u32) -> (RecoveryPoints, Log) {
     let mounted = disk.mount();
-    let points = support::points(&mounted).unwrap();
+    let points = crate::support::points(&mounted).unwrap();
     let mut log = block_on(Log::create_with(&mounted, &points, DIR, Uuid::ONE, SMALL)).unwrap();
     let mut append = |batch| {
         block_on(log.append(vec![batch], LeaderEpoch(3), Timestamp(0))).unwrap();
@@ -62,13 +60,13 @@ fn a_crash_during_retention_loses_no_producer() {
             let failures = disk.heal();
             drop((log, points));
             disk.power_loss();
-            let (log, _) = support::open(&disk.mount(), DIR).unwrap();
+            let (log, _) = crate::support::open(&disk.mount(), DIR).unwrap();
             let said = format!("case {case} step {step}: {done:?}");
             assert_eq!(last_sequence(&log), Some(4), "{said}");
             // open it again, after what the first opening did
             drop(log);
             disk.power_loss_losing_all();
-            let (log, _) = support::open(&disk.mount(), DIR).unwrap();
+            let (log, _) = crate::support::open(&disk.mount(), DIR).unwrap();
             assert_eq!(last_sequence(&log), Some(4), "{said}");
             deleted += u32::from(log.log_start_offset().offset() >= Offset(5));
             if failures == 0 {
@@ -105,7 +103,7 @@ fn retention_during_a_slow_sync_loses_no_producer() {
         );
         drop(log);
         disk.power_loss();
-        let (log, _) = support::open(&disk.mount(), DIR).unwrap();
+        let (log, _) = crate::support::open(&disk.mount(), DIR).unwrap();
         assert_eq!(last_sequence(&log), Some(4), "seed {seed}");
         had_deleted += u32::from(!disk.paths().iter().any(|path| path.ends_with("00000.log")));
     }
@@ -128,7 +126,7 @@ fn an_emptied_and_cleanly_closed_log_knows_its_producers() {
         drop(points);
         disk.power_loss_losing_all();
         let mounted = disk.mount();
-        let points = support::points(&mounted).unwrap();
+        let points = crate::support::points(&mounted).unwrap();
         points.trust_clean_shutdown();
         let opened = block_on(Log::open_with(&mounted, &points, DIR, SMALL, Timestamp(0)));
         assert_eq!(last_sequence(&opened.unwrap().0), Some(4), "{is_active_deleted}");
@@ -165,11 +163,11 @@ fn a_power_loss_during_opening_loses_no_producer() {
             disk.power_loss_losing_all();
             // without a recovery point, opening writes the only snapshot with this producer again
             disk.fail_in(step);
-            let opened = support::open(&disk.mount(), DIR);
+            let opened = crate::support::open(&disk.mount(), DIR);
             let failures = disk.heal();
             drop(opened);
             disk.power_loss();
-            let (log, _) = support::open(&disk.mount(), DIR).unwrap();
+            let (log, _) = crate::support::open(&disk.mount(), DIR).unwrap();
             assert_eq!(last_sequence(&log), Some(4), "seed {seed} step {step}");
             if failures == 0 {
                 break;

@@ -1,17 +1,15 @@
 //! Tests of the log start offset and of retention: deleted records stay deleted after any crash, other
 //! records stay, and existing readers can continue.
 
-mod support;
-
+use crate::support::disk::CrashDisk;
+use crate::support::run::{block_on, off_lane};
+use crate::support::{DIR, SMALL, batch};
 use milena_batch::{Batch, BatchBuilder, Compression};
 use milena_log::{Log, LogConfig, LogError, LogView, ReadError, RecoveryPoints, Retention};
 use milena_runtime::Disk;
 use milena_types::{ErrorCode, LeaderEpoch, LogEndOffset, LogStartOffset, Offset, Timestamp, Uuid};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use support::disk::CrashDisk;
-use support::run::{block_on, off_lane};
-use support::{DIR, SMALL, batch};
 
 const STARTS: &str = "log-start-offset-checkpoint";
 
@@ -26,7 +24,7 @@ struct Shop {
 fn shop(seed: u64, batches: u32, config: LogConfig) -> Shop {
     let disk = CrashDisk::new(seed);
     let mounted = disk.mount();
-    let points = support::points(&mounted).unwrap();
+    let points = crate::support::points(&mounted).unwrap();
     let log = block_on(async {
         let mut log = Log::create_with(&mounted, &points, DIR, Uuid::ONE, config).await.unwrap();
         for n in 0..batches {
@@ -50,7 +48,7 @@ fn bounds(log: &Log) -> (i64, i64) {
 }
 
 fn reopen(disk: &CrashDisk) -> Log {
-    support::open(&disk.mount(), DIR).unwrap().0
+    crate::support::open(&disk.mount(), DIR).unwrap().0
 }
 
 fn read(view: &LogView, from: i64) -> Result<Vec<u8>, ReadError> {
@@ -122,7 +120,7 @@ fn at_times(times: &[i64], compression: Compression) -> Batch {
 fn the_newest_record_is_found_in_a_batch_that_contains_the_log_start() {
     for compression in [Compression::None, Compression::Gzip] {
         let disk = CrashDisk::new(1);
-        let mut log = support::create(&disk.mount(), DIR).unwrap();
+        let mut log = crate::support::create(&disk.mount(), DIR).unwrap();
         let first = at_times(&[1, 2, 3, 100, 5, 6, 7, 90, 90, 10], compression);
         for batch in [first, at_times(&[80, 80], compression)] {
             block_on(log.append(vec![batch], LeaderEpoch(3), Timestamp(0))).unwrap();
@@ -246,7 +244,7 @@ fn a_log_that_ends_below_its_start_restarts_there() {
     drop(shop.log);
     shop.disk.plant(STARTS, b"0\n1\norders 0 50\n");
     shop.disk.kill();
-    let (mut log, report) = support::open(&shop.disk.mount(), DIR).unwrap();
+    let (mut log, report) = crate::support::open(&shop.disk.mount(), DIR).unwrap();
     assert_eq!(bounds(&log), (50, 50));
     assert_eq!(report.log_end_offset, LogEndOffset(Offset(50)));
     block_on(log.append(vec![batch(9, 1, 20, 0)], LeaderEpoch(3), Timestamp(0))).unwrap();
@@ -262,7 +260,7 @@ fn a_preallocated_segment_is_trimmed_when_rolled_closed_or_recovered() {
     let len = |disk: &CrashDisk, base: i64| disk.contents(&format!("{DIR}/{base:020}.log")).unwrap().len();
     let disk = CrashDisk::new(1);
     let mounted = disk.mount();
-    let points = support::points(&mounted).unwrap();
+    let points = crate::support::points(&mounted).unwrap();
     let mut log = block_on(Log::create_with(&mounted, &points, DIR, Uuid::ONE, config)).unwrap();
     let mut append = |n| {
         let batch = batch(n, 4, 114, 1000);
@@ -276,7 +274,7 @@ fn a_preallocated_segment_is_trimmed_when_rolled_closed_or_recovered() {
     block_on(points.flush()).unwrap();
     assert_eq!(len(&disk, 12), 553);
     disk.kill();
-    let (mut log, report) = support::open(&disk.mount(), DIR).unwrap();
+    let (mut log, report) = crate::support::open(&disk.mount(), DIR).unwrap();
     assert_eq!(report.cut_reason, None);
     log.set_config(config);
     for n in 4..8 {
@@ -311,7 +309,7 @@ fn only_missing_logs_are_removed_from_the_checkpoints() {
     disk.plant(POINTS, b"0\n2\norders 0 40\nghost 1 7\n");
     disk.plant(STARTS, b"0\n3\norders 0 4\nghost 0 9\nghost 1 7\n");
     let mounted = disk.mount();
-    let points = support::points(&mounted).unwrap();
+    let points = crate::support::points(&mounted).unwrap();
     let there = BTreeSet::from([DIR.to_owned(), "other-0".to_owned()]);
     assert_eq!(points.retain_only(&there), ["ghost-1"]);
     assert_eq!(points.log_starts().retain_only(&there), ["ghost-0", "ghost-1"]);
@@ -319,7 +317,7 @@ fn only_missing_logs_are_removed_from_the_checkpoints() {
     block_on(points.flush()).unwrap();
     block_on(points.log_starts().flush()).unwrap();
     disk.power_loss_losing_all();
-    let points = support::points(&disk.mount()).unwrap();
+    let points = crate::support::points(&disk.mount()).unwrap();
     assert_eq!((points.get(DIR), points.get("ghost-1")), (Offset(40), Offset::ZERO));
     assert_eq!(points.log_starts().all(), BTreeMap::from([(DIR.to_owned(), Offset(4))]));
     assert_eq!(points.retain_only(&there), Vec::<String>::new(), "once");
@@ -329,7 +327,7 @@ fn only_missing_logs_are_removed_from_the_checkpoints() {
 fn removing_a_log_writes_the_checkpoint_only_if_it_has_the_log() {
     let disk = CrashDisk::new(5);
     disk.plant(STARTS, b"0\n2\norders 0 4\nghost 0 9\n");
-    let points = support::points(&disk.mount()).unwrap();
+    let points = crate::support::points(&disk.mount()).unwrap();
     let starts = points.log_starts();
     let names = |text: &str| String::from_utf8_lossy(&disk.contents(STARTS).unwrap()).contains(text);
     starts.set("new-0", Offset(1));
@@ -355,7 +353,7 @@ fn an_unreadable_checkpoint_is_set_aside() {
 fn an_empty_cleaner_checkpoint_is_valid() {
     let disk = CrashDisk::new(6);
     disk.plant("cleaner-offset-checkpoint", b"");
-    let points = support::points(&disk.mount()).unwrap();
+    let points = crate::support::points(&disk.mount()).unwrap();
     assert_eq!(points.cleaned().all(), BTreeMap::new());
     assert_eq!(disk.contents("cleaner-offset-checkpoint.unreadable"), None, "the file is valid");
 }
@@ -386,7 +384,7 @@ fn a_crash_during_deletion_leaves_the_old_log_or_nothing_of_it() {
             let failures = shop.disk.heal();
             shop.disk.power_loss();
             let again = shop.disk.mount();
-            let points = support::points(&again).unwrap();
+            let points = crate::support::points(&again).unwrap();
             let opened = block_on(async {
                 match Log::open_with(&again, &points, DIR, SMALL, Timestamp(0)).await {
                     Ok((log, _)) => Ok(log),

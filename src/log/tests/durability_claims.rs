@@ -1,18 +1,16 @@
 //! Tests of the guarantees after a crash: the recovery point never covers unsynced data, a rejected creation
 //! changes nothing, and a full disk does not count as a failed one.
 
-mod support;
-
 use std::sync::Arc;
 
+use crate::support::disk::CrashDisk;
+use crate::support::run::{World, block_on};
+use crate::support::{DIR, SMALL, batch, points, produced};
 use bytes::Bytes;
 use milena_batch::{Attributes, Batch, TimestampType};
 use milena_log::{AppendError, Committer, Log, LogError, ReadError, RecoveryPoints, RecoveryReport};
 use milena_runtime::{Disk, Lane};
 use milena_types::{ErrorCode, LeaderEpoch, Offset, ProducerId, Timestamp, Uuid};
-use support::disk::CrashDisk;
-use support::run::{World, block_on};
-use support::{DIR, SMALL, batch, points, produced};
 
 const FIRST: &str = "orders-0/00000000000000000000.log";
 const POINTS: &str = "recovery-point-offset-checkpoint";

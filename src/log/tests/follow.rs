@@ -1,16 +1,14 @@
 //! Tests of a follower's log: where it starts, records that the leader's compaction removed, and offsets that
 //! are too far apart for one segment. After any interruption, only complete records are visible.
 
-mod support;
-
+use crate::support::disk::CrashDisk;
+use crate::support::run::block_on;
+use crate::support::{DIR, SMALL, batch, produced, raw};
 use milena_batch::Batch;
 use milena_log::{AppendError, Appended, Log, LogConfig, LogError, ReadError, RecoveryPoints};
 use milena_runtime::Disk;
 use milena_types::{LeaderEpoch, Offset, Timestamp, Uuid};
 use std::sync::Arc;
-use support::disk::CrashDisk;
-use support::run::block_on;
-use support::{DIR, SMALL, batch, produced, raw};
 
 /// A durable log with `batches` batches of 4 records.
 struct Follower {
@@ -22,7 +20,7 @@ struct Follower {
 fn follower(seed: u64, batches: u32) -> Follower {
     let disk = CrashDisk::new(seed);
     let mounted = disk.mount();
-    let points = support::points(&mounted).unwrap();
+    let points = crate::support::points(&mounted).unwrap();
     let log = block_on(async {
         let mut log = Log::create_with(&mounted, &points, DIR, Uuid::ONE, SMALL).await.unwrap();
         for n in 0..batches {
@@ -40,7 +38,7 @@ fn bounds(log: &Log) -> (i64, i64) {
 }
 
 fn reopen(disk: &CrashDisk) -> Log {
-    let log = support::open(&disk.mount(), DIR).unwrap().0;
+    let log = crate::support::open(&disk.mount(), DIR).unwrap().0;
     assert_eq!(log.fenced(), None);
     log
 }
@@ -70,7 +68,7 @@ fn bases(log: &Log, from: i64) -> Result<Vec<i64>, ReadError> {
 
 fn sync(log: &mut Log, disk: &Arc<dyn Disk>) {
     let Some(unsynced) = log.take_unsynced() else { return };
-    let world = support::run::World::default();
+    let world = crate::support::run::World::default();
     let committer = milena_log::Committer::start(&world.runtime(), milena_runtime::Lane::Data, disk.clone());
     let (sender, receiver) = milena_runtime::sync::oneshot::channel();
     committer.submit(unsynced, Box::new(move |synced| drop(sender.send(synced))));

@@ -1,14 +1,12 @@
 //! Tests of logs with holes that a cleaner left: they can be opened, read, truncated and appended to. Records
 //! that a crash may have lost are still distinguished from compacted ones.
 
-mod support;
-
+use crate::support::disk::CrashDisk;
+use crate::support::run::block_on;
+use crate::support::{DIR, SMALL, batch, raw};
 use milena_log::names::join;
 use milena_log::{FileSlice, Log, LogConfig, LogError, RecoveryReport};
 use milena_types::{LeaderEpoch, Offset, Timestamp, Uuid};
-use support::disk::CrashDisk;
-use support::run::block_on;
-use support::{DIR, SMALL, batch, raw};
 
 const COMPACTED: LogConfig = LogConfig { compacted: true, ..SMALL };
 
@@ -17,7 +15,7 @@ const COMPACTED: LogConfig = LogConfig { compacted: true, ..SMALL };
 fn cleaned(recovery_point: i64) -> CrashDisk {
     let disk = CrashDisk::new(5);
     let mounted = disk.mount();
-    let points = support::points(&mounted).unwrap();
+    let points = crate::support::points(&mounted).unwrap();
     let log = block_on(Log::create_with(&mounted, &points, DIR, Uuid::ONE, SMALL)).unwrap();
     drop(log);
     let bytes = |offsets: &[i64]| -> Vec<u8> {
@@ -32,7 +30,7 @@ fn cleaned(recovery_point: i64) -> CrashDisk {
 
 fn open(disk: &CrashDisk, config: LogConfig) -> Result<(Log, RecoveryReport), LogError> {
     let mounted = disk.mount();
-    let points = support::points(&mounted).unwrap();
+    let points = crate::support::points(&mounted).unwrap();
     block_on(Log::open_with(&mounted, &points, DIR, config, Timestamp(0)))
 }
 
@@ -88,7 +86,7 @@ fn a_compacted_log_that_was_copied_by_hand_loses_nothing() {
         disk.vanish("recovery-point-offset-checkpoint");
         let last = disk.contents(&join(DIR, "00000000000000000030.log"));
         let mounted = disk.mount();
-        let points = support::points(&mounted).unwrap();
+        let points = crate::support::points(&mounted).unwrap();
         if is_clean {
             points.trust_clean_shutdown();
         }

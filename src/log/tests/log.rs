@@ -1,18 +1,16 @@
 //! Tests of appending and reading without crashes: what a leader rejects, what a follower accepts, and
 //! timestamp lookups.
 
-mod support;
-
+use crate::support::disk::CrashDisk;
+use crate::support::run::{block_on, off_lane};
+use crate::support::{DIR, batch, produced, raw};
 use milena_batch::Batch;
 use milena_log::{AppendError, Log, LogView, ReadError};
 use milena_types::{ErrorCode, LeaderEpoch, Offset, Timestamp};
-use support::disk::CrashDisk;
-use support::run::{block_on, off_lane};
-use support::{DIR, batch, produced, raw};
 
 fn new_log() -> (CrashDisk, Log) {
     let disk = CrashDisk::new(1);
-    let log = support::create(&disk.mount(), DIR).unwrap();
+    let log = crate::support::create(&disk.mount(), DIR).unwrap();
     (disk, log)
 }
 

@@ -2,10 +2,11 @@
 //! batches. After each crash, the log must be a prefix of the list that contains everything that was synced,
 //! and all derived state must match that prefix.
 
-mod support;
-
 use std::sync::Arc;
 
+use crate::support::disk::CrashDisk;
+use crate::support::run::{World, block_on};
+use crate::support::{DIR, SMALL, batch, produced};
 use milena_batch::{Batch, BatchHeader};
 use milena_log::epochs::LeaderEpochs;
 use milena_log::index::{BatchShape, IndexBuilder, encode_offsets, encode_times};
@@ -15,9 +16,6 @@ use milena_log::{AppendError, Committer, Log, LogError, RecoveryPoints, Unsynced
 use milena_runtime::{Disk, Lane, io};
 use milena_types::{LeaderEpoch, Offset, Timestamp, Uuid};
 use proptest::prelude::*;
-use support::disk::CrashDisk;
-use support::run::{World, block_on};
-use support::{DIR, SMALL, batch, produced};
 
 #[derive(Clone, Debug)]
 enum Op {
@@ -89,7 +87,7 @@ impl Test {
     fn new(seed: u64) -> Test {
         let disk = CrashDisk::new(seed);
         let mounted = disk.mount();
-        let points = support::points(&mounted).unwrap();
+        let points = crate::support::points(&mounted).unwrap();
         let (world, committer) = committer(&mounted);
         let log = block_on(Log::create_with(&mounted, &points, DIR, Uuid::ONE, SMALL)).unwrap();
         disk.short_reads(true);

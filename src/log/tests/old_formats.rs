@@ -4,15 +4,13 @@
 //! them.
 #![allow(clippy::disallowed_methods, reason = "reads files that Java has written")]
 
-mod support;
-
+use crate::support::disk::CrashDisk;
+use crate::support::run::{World, block_on, off_lane};
+use crate::support::{DIR, SMALL, batch, raw};
 use milena_log::clean::{CleanError, CleanRules, KeyMemory, KeySecret, TaskContext, Throttle};
 use milena_log::names::join;
 use milena_log::{Log, LogConfig, RecoveryReport};
 use milena_types::{LeaderEpoch, Offset, Timestamp};
-use support::disk::CrashDisk;
-use support::run::{World, block_on, off_lane};
-use support::{DIR, SMALL, batch, raw};
 
 const ROOMY: LogConfig = LogConfig { segment_bytes: 1 << 20, ..SMALL };
 /// The timestamp and the offsets of the sample data.
@@ -29,7 +27,7 @@ fn golden(name: &str) -> Vec<u8> {
 fn upgraded(name: &str) -> CrashDisk {
     let disk = CrashDisk::new(5);
     let mounted = disk.mount();
-    drop(support::create(&mounted, DIR).expect("an empty log"));
+    drop(crate::support::create(&mounted, DIR).expect("an empty log"));
     disk.plant(&join(DIR, "00000000000000000000.log"), &raw(1, 100, 0, 0));
     disk.plant(&join(DIR, "00000000000000000100.log"), &golden(name));
     disk.plant(&join(DIR, "00000000000000000150.log"), &raw(2, 3, 150, 2));
@@ -38,7 +36,7 @@ fn upgraded(name: &str) -> CrashDisk {
 
 fn open(disk: &CrashDisk) -> (Log, RecoveryReport) {
     let mounted = disk.mount();
-    let points = support::points(&mounted).expect("no recovery points");
+    let points = crate::support::points(&mounted).expect("no recovery points");
     block_on(Log::open_with(&mounted, &points, DIR, ROOMY, Timestamp(0))).expect("it opens")
 }
 
@@ -88,7 +86,7 @@ fn timestamp_lookups_work_for_v1_and_skip_v0() {
 fn closed(name: &str) -> CrashDisk {
     let disk = upgraded(name);
     let mounted = disk.mount();
-    let points = support::points(&mounted).expect("no recovery points");
+    let points = crate::support::points(&mounted).expect("no recovery points");
     block_on(async {
         let (mut log, _) =
             Log::open_with(&mounted, &points, DIR, ROOMY, Timestamp(0)).await.expect("it opens");
@@ -156,7 +154,7 @@ fn a_log_with_old_messages_is_not_compacted_and_stays_unchanged() {
     for name in ["v0-none", "v1-gzip"] {
         let disk = upgraded(name);
         let mounted = disk.mount();
-        let points = support::points(&mounted).expect("no recovery points");
+        let points = crate::support::points(&mounted).expect("no recovery points");
         let config = LogConfig { compacted: true, ..ROOMY };
         let (log, _) =
             block_on(Log::open_with(&mounted, &points, DIR, config, Timestamp(0))).expect("it opens");

@@ -1,14 +1,12 @@
 //! Tests that a producer snapshot keeps its `.batches` file after any power loss. Without that file, only the
 //! last batch of each producer is known, and the retry of an earlier batch is rejected or appended twice.
 
-mod support;
-
+use crate::support::disk::CrashDisk;
+use crate::support::run::block_on;
+use crate::support::{DIR, SMALL, produced};
 use milena_log::names::{SegmentFile, join, segment_file};
 use milena_log::{Log, RecoveryPoints};
 use milena_types::{LeaderEpoch, Offset, Timestamp, Uuid};
-use support::disk::CrashDisk;
-use support::run::block_on;
-use support::{DIR, SMALL, produced};
 
 const PRODUCER: i64 = 7;
 
@@ -31,7 +29,7 @@ fn close(log: Log, points: &RecoveryPoints) {
 
 fn open(disk: &CrashDisk, is_clean: bool) -> (Log, RecoveryPoints) {
     let mounted = disk.mount();
-    let points = support::points(&mounted).unwrap();
+    let points = crate::support::points(&mounted).unwrap();
     if is_clean {
         points.trust_clean_shutdown();
     }
@@ -42,7 +40,7 @@ fn open(disk: &CrashDisk, is_clean: bool) -> (Log, RecoveryPoints) {
 fn closed_twice(seed: u64) -> CrashDisk {
     let disk = CrashDisk::new(seed);
     let mounted = disk.mount();
-    let points = support::points(&mounted).unwrap();
+    let points = crate::support::points(&mounted).unwrap();
     let mut log = block_on(Log::create_with(&mounted, &points, DIR, Uuid::ONE, SMALL)).unwrap();
     assert!(!produce(&mut log, 0) && !produce(&mut log, 1));
     close(log, &points);

@@ -1,15 +1,13 @@
 //! Tests of recovery, one situation per test: damage that a crash explains is truncated, other damage is
 //! rejected, and other files in the directory are not touched.
 
-mod support;
-
+use crate::support::disk::CrashDisk;
+use crate::support::run::block_on;
+use crate::support::{DIR, SMALL, batch};
 use milena_log::names::join;
 use milena_log::txn_index::AbortedTxn;
 use milena_log::{Log, LogError, ReadError, RecoveryReport};
 use milena_types::{LeaderEpoch, LogEndOffset, Offset, ProducerId, Timestamp, Uuid};
-use support::disk::CrashDisk;
-use support::run::block_on;
-use support::{DIR, SMALL, batch};
 
 const FIRST: &str = "orders-0/00000000000000000000.log";
 
@@ -17,7 +15,7 @@ const FIRST: &str = "orders-0/00000000000000000000.log";
 fn closed(batches: u32, flush: bool) -> CrashDisk {
     let disk = CrashDisk::new(1);
     let mounted = disk.mount();
-    let points = support::points(&mounted).unwrap();
+    let points = crate::support::points(&mounted).unwrap();
     block_on(async {
         let mut log = Log::create_with(&mounted, &points, DIR, Uuid::ONE, SMALL).await.unwrap();
         for n in 0..batches {
@@ -33,7 +31,7 @@ fn closed(batches: u32, flush: bool) -> CrashDisk {
 }
 
 fn open(disk: &CrashDisk) -> Result<(Log, RecoveryReport), LogError> {
-    support::open(&disk.mount(), DIR)
+    crate::support::open(&disk.mount(), DIR)
 }
 
 fn second_segment(disk: &CrashDisk) -> String {
@@ -157,7 +155,7 @@ fn a_log_that_ends_below_its_cleaner_checkpoint_is_cleaned_from_its_start() {
         disk.plant("cleaner-offset-checkpoint", format!("0\n1\norders 0 {cleaned}\n").as_bytes());
         open(&disk).unwrap();
         disk.power_loss_losing_all();
-        let known = support::points(&disk.mount()).unwrap().cleaned().get(DIR);
+        let known = crate::support::points(&disk.mount()).unwrap().cleaned().get(DIR);
         assert_eq!(known, Some(Offset(expected)), "{is_torn} {cleaned}");
     }
 }
@@ -195,11 +193,12 @@ fn leader_epochs_that_contradict_the_batches_are_rebuilt() {
             let disk = closed(7, true);
             disk.tamper(&path, |bytes| *bytes = wrong.into());
             let mounted = disk.mount();
-            let points = support::points(&mounted).unwrap();
+            let points = crate::support::points(&mounted).unwrap();
             if is_clean {
                 points.trust_clean_shutdown();
             }
-            let opened = block_on(Log::open_with(&mounted, &points, DIR, support::SMALL, Timestamp(0)));
+            let opened =
+                block_on(Log::open_with(&mounted, &points, DIR, crate::support::SMALL, Timestamp(0)));
             let (log, _) = opened.unwrap_or_else(|error| panic!("{wrong:?}: {error}"));
             assert_eq!(log.log_end_offset().offset(), Offset(28), "{wrong:?}");
             assert_eq!(log.latest_epoch(), Some(LeaderEpoch(3)), "{wrong:?}");
@@ -249,7 +248,7 @@ fn an_interrupted_creation_can_be_completed() {
     for count in 0..20 {
         let disk = CrashDisk::new(count);
         disk.fail_in(count);
-        let created = support::create(&disk.mount(), DIR);
+        let created = crate::support::create(&disk.mount(), DIR);
         let done = disk.heal() == 0;
         assert_eq!(created.is_ok(), done);
         disk.power_loss();
@@ -262,7 +261,7 @@ fn an_interrupted_creation_can_be_completed() {
                 if exists {
                     assert!(matches!(error, LogError::Incomplete { .. }), "{error}");
                 }
-                support::create(&mounted, DIR).unwrap();
+                crate::support::create(&mounted, DIR).unwrap();
                 disk.power_loss_losing_all();
                 open(&disk).unwrap();
             }
@@ -273,12 +272,12 @@ fn an_interrupted_creation_can_be_completed() {
 #[test]
 fn an_existing_log_is_not_created_again_and_a_new_one_has_no_recovery_point() {
     let disk = closed(2, true);
-    let error = support::create(&disk.mount(), DIR).unwrap_err();
+    let error = crate::support::create(&disk.mount(), DIR).unwrap_err();
     assert!(matches!(error, LogError::Exists { .. }));
 
     let disk = CrashDisk::new(1);
     disk.plant("recovery-point-offset-checkpoint", b"0\n2\norders 0 500\nother 7 9\n");
-    support::create(&disk.mount(), DIR).unwrap();
+    crate::support::create(&disk.mount(), DIR).unwrap();
     disk.power_loss_losing_all();
     assert_eq!(disk.contents("recovery-point-offset-checkpoint").unwrap(), b"0\n1\nother 7 9\n");
     open(&disk).unwrap();
@@ -365,7 +364,7 @@ fn cached_data_of_a_failed_sync_may_disappear_during_recovery_without_a_gap() {
     loop {
         let disk = CrashDisk::new(at);
         let mounted = disk.mount();
-        let points = support::points(&mounted).unwrap();
+        let points = crate::support::points(&mounted).unwrap();
         let mut log = block_on(Log::create_with(&mounted, &points, DIR, Uuid::ONE, SMALL)).unwrap();
         let append = |log: &mut Log, n| {
             block_on(log.append(vec![batch(n, 4, 114, 1000)], LeaderEpoch(3), Timestamp(0))).unwrap();

@@ -1,16 +1,14 @@
 //! Tests of scrubbing: it finds corrupted data in closed segments that are not read otherwise, and marks
 //! exactly the corrupted batch. All other batches are served.
 
-mod support;
-
+use crate::support::disk::CrashDisk;
+use crate::support::run::{World, block_on, off_lane};
+use crate::support::{DIR, batch};
 use milena_log::clean::{TaskContext, Throttle};
 use milena_log::scrub::Scrubbed;
 use milena_log::{FileSlice, Log, ReadError};
 use milena_types::{LeaderEpoch, Offset, Timestamp};
 use proptest::prelude::*;
-use support::disk::CrashDisk;
-use support::run::{World, block_on, off_lane};
-use support::{DIR, batch};
 
 const FIRST: &str = "orders-0/00000000000000000000.log";
 /// The size of a batch with 4 records.
@@ -18,7 +16,7 @@ const LEN: usize = 553;
 
 /// A log with 8 batches of 4 records, 3 batches per segment. The last segment is active.
 fn log(disk: &CrashDisk) -> Log {
-    let mut log = support::create(&disk.mount(), DIR).unwrap();
+    let mut log = crate::support::create(&disk.mount(), DIR).unwrap();
     for n in 0..8 {
         let epoch = LeaderEpoch(if n < 5 { 3 } else { 5 });
         block_on(log.append(vec![batch(n, 4, 114, 1000 + i64::from(n))], epoch, Timestamp(0))).unwrap();

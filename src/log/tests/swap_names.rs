@@ -1,19 +1,17 @@
 //! A cleaning is interrupted by a power loss on a file system without a journal, which persists file names in
 //! any order. The log must be the old one or the new one, without duplicate records.
 
-mod support;
-
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use crate::support::disk::CrashDisk;
+use crate::support::run::{World, block_on};
+use crate::support::{DIR, SMALL};
 use milena_batch::{Batch, BatchBuilder, Compression, Limits};
 use milena_log::clean::{CleanError, CleanRules, KeyMemory, KeySecret, TaskContext, Throttle};
 use milena_log::{Log, LogConfig};
 use milena_runtime::Disk;
 use milena_types::{LeaderEpoch, Offset, Timestamp, Uuid};
-use support::disk::CrashDisk;
-use support::run::{World, block_on};
-use support::{DIR, SMALL};
 
 const CONFIG: LogConfig = LogConfig { compacted: true, ..SMALL };
 /// Settings for filling the log, so that a cleaning merges several segments.
@@ -27,7 +25,7 @@ const RECORDS: u8 = 24;
 /// A log with several segments, completely synced.
 fn filled(disk: &CrashDisk) -> Log {
     let mounted = disk.mount();
-    let points = support::points(&mounted).unwrap();
+    let points = crate::support::points(&mounted).unwrap();
     block_on(async {
         let mut log = Log::create_with(&mounted, &points, DIR, Uuid::ONE, SMALLER).await.unwrap();
         for number in 0..RECORDS {
@@ -43,7 +41,7 @@ fn filled(disk: &CrashDisk) -> Log {
 }
 
 fn open(mounted: &Arc<dyn Disk>) -> Log {
-    let points = support::points(mounted).unwrap();
+    let points = crate::support::points(mounted).unwrap();
     block_on(Log::open_with(mounted, &points, DIR, CONFIG, Timestamp(0))).unwrap().0
 }
 

@@ -1,14 +1,12 @@
 //! Tests of truncation by a follower: damage stays in the log and hides nothing else, and a failed read does
 //! not fence the log.
 
-mod support;
-
+use crate::support::disk::CrashDisk;
+use crate::support::run::{World, block_on};
+use crate::support::{DIR, batch, raw};
 use milena_log::{Log, LogError};
 use milena_types::{ErrorCode, LeaderEpoch, LogEndOffset, Offset, Timestamp};
 use proptest::prelude::*;
-use support::disk::CrashDisk;
-use support::run::{World, block_on};
-use support::{DIR, batch, raw};
 
 const FIRST: &str = "orders-0/00000000000000000000.log";
 const SECOND: &str = "orders-0/00000000000000000012.log";
@@ -19,7 +17,7 @@ const LEN: usize = 553;
 /// A durable log with 8 batches of 4 records, 3 batches per segment. The last segment is active.
 fn log(disk: &CrashDisk) -> Log {
     let mounted = disk.mount();
-    let mut log = support::create(&mounted, DIR).unwrap();
+    let mut log = crate::support::create(&mounted, DIR).unwrap();
     for n in 0..8 {
         block_on(log.append(vec![batch(n, 4, 114, 1000 + i64::from(n))], LeaderEpoch(3), Timestamp(0)))
             .unwrap();
@@ -201,10 +199,15 @@ fn a_truncation_on_a_full_disk_fails_without_changes() {
     for (count, begins_anew) in (0..8).flat_map(|count| [(count, false), (count, true)]) {
         let disk = CrashDisk::new(count);
         let mounted = disk.mount();
-        let points = support::points(&mounted).unwrap();
-        let mut log =
-            block_on(Log::create_with(&mounted, &points, DIR, milena_types::Uuid::ONE, support::SMALL))
-                .unwrap();
+        let points = crate::support::points(&mounted).unwrap();
+        let mut log = block_on(Log::create_with(
+            &mounted,
+            &points,
+            DIR,
+            milena_types::Uuid::ONE,
+            crate::support::SMALL,
+        ))
+        .unwrap();
         for n in 0..8 {
             block_on(log.append(vec![batch(n, 4, 114, 1000)], LeaderEpoch(3), Timestamp(0))).unwrap();
         }
@@ -231,7 +234,7 @@ fn a_truncation_on_a_full_disk_fails_without_changes() {
         assert_eq!(log.log_end_offset().offset(), Offset(end), "{count}");
         disk.heal();
         disk.power_loss_losing_all();
-        let (log, _) = support::open(&disk.mount(), DIR).unwrap();
+        let (log, _) = crate::support::open(&disk.mount(), DIR).unwrap();
         assert_eq!(log.log_end_offset().offset(), Offset(end), "{count}");
     }
     assert!(refused >= 4 && done >= 4, "{refused} {done}");

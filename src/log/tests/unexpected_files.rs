@@ -2,16 +2,14 @@
 //! files with unknown names. They do not affect the rest of the log, and no data is deleted because of a
 //! single corrupted number.
 
-mod support;
-
 use std::collections::BTreeMap;
 
+use crate::support::disk::CrashDisk;
+use crate::support::run::block_on;
+use crate::support::{DIR, SMALL, batch};
 use milena_log::names::{SegmentFile, join, segment_file};
 use milena_log::{Log, LogConfig, LogError, RecoveryReport, Retention};
 use milena_types::{LeaderEpoch, Offset, Timestamp, Uuid};
-use support::disk::CrashDisk;
-use support::run::block_on;
-use support::{DIR, SMALL, batch};
 
 const STARTS: &str = "log-start-offset-checkpoint";
 const POINTS: &str = "recovery-point-offset-checkpoint";
@@ -24,7 +22,7 @@ fn path(base: i64, file: SegmentFile) -> String {
 fn closed() -> CrashDisk {
     let disk = CrashDisk::new(1);
     let mounted = disk.mount();
-    let points = support::points(&mounted).unwrap();
+    let points = crate::support::points(&mounted).unwrap();
     block_on(async {
         let mut log = Log::create_with(&mounted, &points, DIR, Uuid::ONE, SMALL).await.unwrap();
         for n in 0..8 {
@@ -39,7 +37,7 @@ fn closed() -> CrashDisk {
 
 fn open(disk: &CrashDisk, is_clean: bool) -> Result<(Log, RecoveryReport), LogError> {
     let mounted = disk.mount();
-    let points = support::points(&mounted)?;
+    let points = crate::support::points(&mounted)?;
     if is_clean {
         points.trust_clean_shutdown();
     }
@@ -162,7 +160,7 @@ fn a_failed_deletion_is_finished_before_the_next_one() {
     for step in 0..40 {
         let disk = closed();
         let mounted = disk.mount();
-        let points = support::points(&mounted).unwrap();
+        let points = crate::support::points(&mounted).unwrap();
         let config = LogConfig { retention: Retention { delete: true, ms: -1, bytes: 1700 }, ..SMALL };
         let (mut log, _) = block_on(Log::open_with(&mounted, &points, DIR, config, Timestamp(0))).unwrap();
         disk.fail_in(step);
@@ -189,9 +187,10 @@ fn a_restarted_log_is_valid_even_if_its_old_segments_come_back() {
     for seed in 0..60 {
         let disk = CrashDisk::new(seed);
         let mounted = disk.mount();
-        let points = support::points(&mounted).unwrap();
+        let points = crate::support::points(&mounted).unwrap();
         drop(block_on(Log::create_with(&mounted, &points, DIR, Uuid::ONE, SMALL)).unwrap());
-        let old: Vec<u8> = (0..5).flat_map(|n| support::raw(n, 4, i64::from(n) * 4, 1).to_vec()).collect();
+        let old: Vec<u8> =
+            (0..5).flat_map(|n| crate::support::raw(n, 4, i64::from(n) * 4, 1).to_vec()).collect();
         disk.plant(&path(0, SegmentFile::Log), &old);
         plant_offset(&disk, STARTS, 50);
         // the recovery points are not written
@@ -225,7 +224,7 @@ fn a_restarted_log_is_valid_even_if_its_old_segments_come_back() {
 fn segments_after_the_end_are_removed_after_a_crash_and_set_aside_otherwise() {
     let stray = path(9_999, SegmentFile::Log);
     let aside = format!("{stray}.aside");
-    let whole = support::raw(1, 3, 9_999, 2).to_vec();
+    let whole = crate::support::raw(1, 3, 9_999, 2).to_vec();
     let mut unknown = whole.clone();
     unknown[16] = 3;
     for (content, is_clean, is_kept) in [
@@ -257,7 +256,7 @@ fn an_overlapping_segment_is_set_aside() {
     let disk = closed();
     disk.vanish(POINTS);
     let stray = path(30, SegmentFile::Log);
-    let content = support::raw(1, 9, 30, 3).to_vec();
+    let content = crate::support::raw(1, 9, 30, 3).to_vec();
     disk.plant(&stray, &content);
     let (log, _) = open(&disk, false).unwrap();
     assert_eq!(bounds(&log), (0, 32));
@@ -341,7 +340,7 @@ fn a_log_whose_only_segment_is_misnamed_is_rejected_and_not_emptied() {
 /// Opens a log of a compacted topic.
 fn open_compacted(disk: &CrashDisk) -> Result<Log, LogError> {
     let mounted = disk.mount();
-    let points = support::points(&mounted)?;
+    let points = crate::support::points(&mounted)?;
     let config = LogConfig { compacted: true, ..SMALL };
     block_on(Log::open_with(&mounted, &points, DIR, config, Timestamp(0))).map(|(log, _)| log)
 }
@@ -351,7 +350,7 @@ fn a_swap_file_that_no_cleaning_made_replaces_nothing() {
     let swap = |base| format!("{}.swap", path(base, SegmentFile::Log));
     let whole = closed();
     let of = |base| whole.contents(&path(base, SegmentFile::Log)).unwrap();
-    let foreign = support::raw(77, 3, 0, 2).to_vec();
+    let foreign = crate::support::raw(77, 3, 0, 2).to_vec();
     let torn = of(0)[..700].to_vec();
     let all: Vec<u8> = [of(0), of(12), of(24)].concat();
     for (what, base, content, said) in [
@@ -359,7 +358,7 @@ fn a_swap_file_that_no_cleaning_made_replaces_nothing() {
         ("another log's batches", 0, foreign, "is not in the segment"),
         ("the active segment", 24, of(24), "never cleaned"),
         ("all of the log", 0, all, "never cleaned"),
-        ("no segment there", 3, support::raw(1, 3, 3, 3).to_vec(), "no segment at 3"),
+        ("no segment there", 3, crate::support::raw(1, 3, 3, 3).to_vec(), "no segment at 3"),
         ("incomplete", 0, torn, "is incomplete"),
         ("not a batch", 0, b"x".repeat(90), "is incomplete"),
     ] {

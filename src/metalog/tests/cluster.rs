@@ -1,16 +1,17 @@
 //! Three voters, each with its own disk, that exchange messages through a port in memory (even seeds) or over
 //! Kafka's protocol on connections in memory (odd seeds).
-#![allow(clippy::disallowed_types, reason = "a test world may hold a bare lock")]
-
 #[path = "support/network.rs"]
 mod network;
-mod support;
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use crate::support::disk::CrashDisk;
+use crate::support::run::World;
+use crate::support::state::{Reader, Truth, follow, frequent_snapshots, put};
+use crate::support::{config, record, replay};
 use milena_log::{Committer, RecoveryPoints};
 use milena_metalog::wire::fetch::FetchLimits;
 use milena_metalog::{
@@ -25,10 +26,6 @@ use milena_wire::messages::add_raft_voter_request::{AddRaftVoterRequest, Listene
 use milena_wire::messages::api_versions_response::{ApiVersion, ApiVersionsResponse};
 use milena_wire::{ApiKey, Str};
 use network::{NodeNetwork, TestNetwork, node_at, port_of};
-use support::disk::CrashDisk;
-use support::run::World;
-use support::state::{Reader, Truth, follow, frequent_snapshots, put};
-use support::{config, record, replay};
 
 type Nodes = Arc<Mutex<BTreeMap<NodeId, MetaLog>>>;
 

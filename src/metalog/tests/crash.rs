@@ -1,18 +1,15 @@
 //! Crashes at any poll, with or without power loss, again and again. Committed records stay in order at their
 //! offsets, epochs rise, offset and epoch together identify one record, and no disk error causes a panic. The
 //! appends are random; a ledger outside the node remembers what it promised.
-#![allow(clippy::disallowed_types, reason = "a test world may hold a bare lock")]
-
-mod support;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use crate::support::disk::CrashDisk;
+use crate::support::run::World;
+use crate::support::{config, formatted, name, record, replay, start, start_with};
 use milena_metalog::{MetaEvent, MetaLog, MetaLogError, MetaSubscription};
 use milena_types::{LeaderEpoch, Offset};
-use support::disk::CrashDisk;
-use support::run::World;
-use support::{config, formatted, name, record, replay, start, start_with};
 
 /// What the node has promised.
 #[derive(Default)]

@@ -9,14 +9,12 @@
     reason = "a test world may hold a bare lock, and this one writes real files"
 )]
 
-mod support;
-
+use crate::support::disk::CrashDisk;
+use crate::support::run::World;
+use crate::support::{NODE, formatted, record, start};
 use milena_metalog::{MetaEvent, names, quorum_state};
 use milena_types::{LeaderEpoch, Offset};
 use milena_wire::metadata_record::MetadataRecord;
-use support::disk::CrashDisk;
-use support::run::World;
-use support::{NODE, formatted, record, start};
 
 const LOG: &str = "__cluster_metadata-0/00000000000000000000.log";
 

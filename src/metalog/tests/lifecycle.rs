@@ -1,16 +1,13 @@
 //! The life of a single node: format, start, lead, append, commit, read, stop and restart. The tests check
 //! the order of events and the files on the disk.
-#![allow(clippy::disallowed_types, reason = "a test world may hold a bare lock")]
 
-mod support;
-
+use crate::support::disk::CrashDisk;
+use crate::support::run::World;
+use crate::support::{NODE, config, format_with, formatted, name, record, replay, start, start_with, voter};
 use milena_metalog::{
     AppendError, Leadership, MetaEvent, MetaLogConfig, MetaLogError, MetaSubscription, names, quorum_state,
 };
 use milena_types::{HighWatermark, LeaderEpoch, NodeId, Offset, Uuid};
-use support::disk::CrashDisk;
-use support::run::World;
-use support::{NODE, config, format_with, formatted, name, record, replay, start, start_with, voter};
 
 fn led(epoch: i32) -> Leadership {
     Leadership { epoch: LeaderEpoch(epoch), leader: Some(NODE), is_self: true }
@@ -174,7 +171,7 @@ fn a_rejected_start_changes_nothing_on_the_disk() {
         assert_eq!(before, after, "{error}");
         error.to_string()
     };
-    let another = MetaLogConfig::new(NodeId(9), support::directory());
+    let another = MetaLogConfig::new(NodeId(9), crate::support::directory());
     let error = rejected(&torn(1), another);
     assert!(error.starts_with("node 9 is not in the voter set"), "{error}");
 

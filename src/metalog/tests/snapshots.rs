@@ -1,17 +1,14 @@
 //! Snapshots of the metadata (KIP-630): a reader that starts with one knows the same as a reader of the whole
 //! log, through crashes at any operation, on a single node and on a follower that fetched the snapshot.
-#![allow(clippy::disallowed_types, reason = "a test world may hold a bare lock")]
-
-mod support;
 
 use std::time::Duration;
 
+use crate::support::disk::CrashDisk;
+use crate::support::run::World;
+use crate::support::state::{Facts, KEYS, Reader, Truth, follow, frequent_snapshots, put};
+use crate::support::{formatted, start_with};
 use milena_metalog::MetaLog;
 use milena_types::Offset;
-use support::disk::CrashDisk;
-use support::run::World;
-use support::state::{Facts, KEYS, Reader, Truth, follow, frequent_snapshots, put};
-use support::{formatted, start_with};
 
 /// Appends the values `from..to` and waits until each is committed.
 async fn write(metalog: MetaLog, truth: Truth, from: u64, to: u64) {

@@ -1,13 +1,10 @@
 //! Tests of the client against our server, and against misbehaving servers.
 
-#![allow(clippy::disallowed_types, reason = "tests use plain locks")]
-
-mod support;
-
 use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use crate::support::World;
 use milena_rpc::{Call, Limits, Reply, Request, RpcClient, RpcConfig, RpcError, Service, serve};
 use milena_runtime::BoxFuture;
 use milena_runtime::sync::Notify;
@@ -16,7 +13,6 @@ use milena_wire::messages::api_versions_response::{ApiVersion, ApiVersionsRespon
 use milena_wire::messages::metadata_request::MetadataRequest;
 use milena_wire::messages::metadata_response::MetadataResponse;
 use milena_wire::messages::produce_request::ProduceRequest;
-use support::World;
 
 /// Answers ApiVersions and Metadata. Produce waits for a permission to answer, or gets no reply.
 struct Broker {

@@ -1,17 +1,15 @@
 //! Tests of the connection limits: per listener, per node, per address, and per second.
 
-mod support;
-
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::support::{Side, World};
 use milena_rpc::{Call, ConnectionLimits, ConnectionQuotas, Limits, Reply, Request, Server, Service, serve};
 use milena_runtime::{BoxFuture, Connection};
 use milena_wire::ApiKey;
-use support::{Side, World};
 
 /// The ports of a node's two listeners.
 const CLIENTS: u16 = 9092;

@@ -1,14 +1,11 @@
 //! Tests of the server with a client that sends raw bytes: order, limits, errors, and the cost of a request.
 
-#![allow(clippy::disallowed_types, reason = "tests use plain locks")]
-
-mod support;
-
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use crate::support::{Side, TestFile, World};
 use bytes::Bytes;
 use milena_rpc::{Call, FileRange, Limits, Reply, Request, RequestMemory, Response, Server, Service, serve};
 use milena_runtime::sync::oneshot;
@@ -24,7 +21,6 @@ use milena_wire::messages::metadata_response::MetadataResponse;
 use milena_wire::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use milena_wire::messages::produce_response::ProduceResponse;
 use milena_wire::{ApiKey, Piece, Records, Str, frame};
-use support::{Side, TestFile, World};
 
 /// A scripted service. Produce is sequenced at once and answered when the test says so. Metadata is sequenced
 /// when the test says so. ListOffsets is a barrier that is answered when the test says so. Fetch answers with

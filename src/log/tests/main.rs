@@ -1,0 +1,23 @@
+//! The crate's integration tests, as one program so that their support code is compiled once.
+
+mod adoption;
+mod chain;
+mod commit;
+mod compaction;
+mod deleted_producers;
+mod deletion;
+mod durability_claims;
+mod follow;
+mod holes;
+mod index;
+mod log;
+mod model;
+mod old_formats;
+mod producer_snapshots;
+mod recovery;
+mod reserve;
+mod scrub;
+mod support;
+mod swap_names;
+mod truncation;
+mod unexpected_files;

@@ -1,0 +1,8 @@
+//! The crate's integration tests, as one program so that their support code is compiled once.
+
+#![allow(clippy::disallowed_types, reason = "tests use plain locks")]
+
+mod client;
+mod connection_limits;
+mod server;
+mod support;
