@@ -192,7 +192,7 @@ fn a_replica_move_survives_a_power_loss_at_any_stage() {
     }
     for mark in [
         "a replica went to another log directory",
-        "a start removed what was copied of a log that stayed where it is",
+        "a start removed the partial copy of a log that was not moved",
         "a start finished a move to another log directory",
     ] {
         assert!(seen.contains(mark), "{mark}: {seen:?}");

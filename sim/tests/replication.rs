@@ -367,7 +367,7 @@ fn a_broker_that_lost_its_log_does_not_lead() {
     let mut gone = 0;
     for seed in 0..SEEDS {
         let result = with_a_log_that_is_gone(seed);
-        gone += result.marks.get("a log was gone that the metadata counts on").copied().unwrap_or_default();
+        gone += result.marks.get("a log that the metadata lists was missing").copied().unwrap_or_default();
         result.expect();
     }
     assert!(gone > 0, "no log was gone");
@@ -403,7 +403,7 @@ fn partitions_get_a_leader_without_a_member_that_stays_down() {
     let mut waited = 0;
     for seed in 0..SEEDS {
         let result = without_one_after_a_power_loss(seed);
-        waited += u64::from(result.marks.contains_key("a broker that crashed waited for word of others"));
+        waited += u64::from(result.marks.contains_key("a crashed broker's registration waited for others"));
         result.expect();
     }
     assert_eq!(waited, SEEDS / 2);

@@ -182,7 +182,7 @@ fn random_answers_of_a_leader_do_not_harm_other_partitions() {
     let marks = [
         "what a leader sent could not be appended",
         "a follower cut its log",
-        "a follower began anew where its leader's log starts",
+        "a follower restarted its log at its leader's start",
     ];
     seeds(10, &marks, |seed| {
         run(seed, LIMIT, move |world: World| async move {

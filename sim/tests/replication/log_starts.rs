@@ -90,7 +90,7 @@ fn a_recreated_topic_does_not_use_the_old_high_watermark() {
 /// others would truncate all their records.
 #[test]
 fn a_member_with_a_missing_log_does_not_lead() {
-    seeds(4, &["a log was gone that the metadata counts on"], |seed| {
+    seeds(4, &["a log that the metadata lists was missing"], |seed| {
         run(seed, LIMIT, move |world: World| async move {
             let cluster = Cluster::start(&world, "").await;
             cluster.write(0, 60, 5).await;

@@ -180,7 +180,7 @@ pub fn seeds(count: u64, marks: &[&str], test: impl Fn(u64) -> RunResult) {
 #[test]
 fn a_replaced_disk_is_filled_from_a_log_that_starts_inside_a_batch() {
     let marks = [
-        "a follower began anew where its leader's log starts",
+        "a follower restarted its log at its leader's start",
         "log: a log began with the batch that it starts in",
     ];
     seeds(4, &marks, |seed| {
@@ -252,7 +252,7 @@ fn a_replaced_disk_is_filled_from_a_compacted_log() {
 #[test]
 fn topic_settings_change_under_load() {
     let marks =
-        ["a leader became a follower", "what was left to the page cache is to be on the disk from now on"];
+        ["a leader became a follower", "a partition with unsynced records was set to sync every append"];
     seeds(8, &marks, |seed| {
         run(seed, LIMIT, move |world: World| async move {
             let cluster = Cluster::start(&world, "").await;
@@ -315,8 +315,8 @@ fn a_hanging_disk_does_not_delay_metadata() {
 fn replication_of_a_replaced_disk_is_throttled() {
     const RATE: u64 = 5_000;
     for (role, mark) in [
-        ("leader", "a follower was held to its leader's rate"),
-        ("follower", "a follower was held to its own rate"),
+        ("leader", "a follower was throttled by its leader"),
+        ("follower", "a follower throttled its own fetches"),
     ] {
         seeds(2, &[mark], |seed| {
             run(seed, LIMIT, move |world: World| async move {

@@ -237,7 +237,7 @@ impl Lifecycle {
                 let wanted = if is_stopping { WantedState::Stopped } else { WantedState::Active };
                 let Some(reply) = lifecycle.heartbeat(wanted).await else { continue };
                 if ErrorCode::from_wire(reply.error_code) == Some(ErrorCode::StaleBrokerEpoch) {
-                    sometimes!("a broker that the controller had forgotten registered anew");
+                    sometimes!("a broker that had been unregistered registered again");
                     if let Err(problem) = lifecycle.register().await {
                         lifecycle.directories.end(&problem);
                     }
@@ -254,7 +254,7 @@ impl Lifecycle {
         self.runtime.sleep(least).await;
         select! {
             () = self.runtime.sleep(interval - least) => {}
-            () = lost => sometimes!("a broker said at once that it lives"),
+            () = lost => sometimes!("a broker sent a heartbeat early"),
         }
     }
 

@@ -90,7 +90,7 @@ impl FetchSessions {
             sessions.take(request, version, now)
         });
         let (mut partitions, then) =
-            entered.await.inspect_err(|_| sometimes!("a fetch named a session that is not there"))?;
+            entered.await.inspect_err(|_| sometimes!("a fetch named an unknown session"))?;
         update(&mut partitions, request, then);
         Ok((partitions, then))
     }

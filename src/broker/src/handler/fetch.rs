@@ -86,7 +86,7 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> Call {
             if is_enough(&results, &fetch) || waiting.changed().await.is_err() {
                 return respond(&broker, &connection.listener, ticket, fetch, results).await;
             }
-            sometimes!("a fetch waited and looked again");
+            sometimes!("a fetch waited and read again");
         }
     }))
 }

@@ -40,7 +40,7 @@ impl MessageBudget {
             self.bytes = left;
             return Some(text);
         }
-        sometimes!("an answer to a produce ran out of words");
+        sometimes!("a produce response reached its message limit");
         self.bytes = 0;
         None
     }

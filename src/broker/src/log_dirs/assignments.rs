@@ -205,7 +205,7 @@ impl DirectoryReports {
                 }
                 _ => false,
             };
-            sometimes!("nothing was said of a log that was being let go", is_being_replaced);
+            sometimes!("a log that was being discarded was not reported", is_being_replaced);
             if !is_being_replaced {
                 reported.insert(*id, *directory);
             }

@@ -35,7 +35,7 @@ pub(crate) async fn take_all(directories: &LogDirectories) -> Option<BrokerEpoch
             }
         }
     }
-    sometimes!("the directories do not agree that the last incarnation ended orderly", epochs.len() > 1);
+    sometimes!("the log directories disagree on whether the last shutdown was clean", epochs.len() > 1);
     match epochs.pop_first() {
         Some(agreed) if epochs.is_empty() && !directories.is_any_offline() => agreed,
         _ => None,

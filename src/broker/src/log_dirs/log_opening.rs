@@ -77,7 +77,7 @@ impl LogOpening {
                 let mut partition =
                     Partition::new(&self.runtime, &self.services, wanted.name, log, settings, &directory);
                 let is_lost = is_gone && wanted.replica.has_other_replicas && wanted.replica.is_eligible;
-                sometimes!("a log was gone that the metadata counts on", is_lost);
+                sometimes!("a log that the metadata lists was missing", is_lost);
                 partition
                     .state
                     .with(|state| {
@@ -193,7 +193,7 @@ impl LogOpening {
                 return Ok((create(directory, &dir, topic_id, config).await?, true));
             }
             Err(error @ LogError::Damaged { .. }) if wanted.replica.can_be_deleted => {
-                sometimes!("a log that could not be opened for its damage began anew, as others have all");
+                sometimes!("a log that was too damaged to be opened was rebuilt from the other replicas");
                 tracing::warn!(partition = %wanted.name, %error, "the log is damaged, and is created again from the other replicas");
                 self.removal.delete_now(directory, &dir).await;
                 self.directories.count_log(directory);

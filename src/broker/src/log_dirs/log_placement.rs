@@ -84,7 +84,7 @@ pub(crate) fn place(
     match found {
         [] if replica.is_new || replica.is_out_of_sync || !is_any_offline => Ok(None),
         [] => {
-            sometimes!("a partition was not made anew, since it may be in a directory that does not work");
+            sometimes!("a partition was not created again, since it may be in an offline log directory");
             Err(PlacementError::MaybeOffline)
         }
         [one] if is_named_offline && !replica.is_out_of_sync => Err(PlacementError::MaybeOutdated(*one)),

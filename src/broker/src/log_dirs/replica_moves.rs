@@ -235,7 +235,7 @@ impl ReplicaMover {
                 if delay == Duration::ZERO {
                     break;
                 }
-                sometimes!("a copy to another directory was held to a rate");
+                sometimes!("a copy to another log directory was throttled");
                 // the rate may change meanwhile
                 self.runtime.sleep(delay.min(RETRY)).await;
             }

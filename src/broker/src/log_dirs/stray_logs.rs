@@ -81,11 +81,8 @@ impl StrayLogs<'_> {
                 // an incomplete copy for another directory: the log is still in the old one
                 RootEntry::Unfinished | RootEntry::Future => {
                     let is_copy = found == RootEntry::Future;
-                    sometimes!("a start removed what was copied of a log that stayed where it is", is_copy);
-                    sometimes!(
-                        "a start removed what was begun of a log that belongs elsewhere now",
-                        !is_copy
-                    );
+                    sometimes!("a start removed the partial copy of a log that was not moved", is_copy);
+                    sometimes!("a start removed an incomplete log that belongs elsewhere now", !is_copy);
                     self.removal.delete_later(log_directory, &dir).await?;
                 }
                 RootEntry::UnknownTopic => {

@@ -20,7 +20,7 @@ pub(crate) fn chunks(records: Bytes, limit: usize, epoch: LeaderEpoch) -> Result
         let Some(batch) = batch.map_err(|error| AppendError::Invalid(error.to_string()))? else { break };
         let header = batch.header;
         if header.partition_leader_epoch > epoch {
-            sometimes!("a leader sent what says to be of a later one");
+            sometimes!("a leader sent a batch of a later leader epoch");
             break;
         }
         let next = end + header.total_len();

@@ -63,7 +63,7 @@ impl Partition {
         let no_space = matches!(error, LogError::Io { error, .. } if milena_log::is_no_space(error));
         match error {
             LogError::Io { .. } if no_space => {
-                sometimes!("there was no space to write down a log start");
+                sometimes!("there was no space to store a log start offset");
                 tracing::warn!(partition = %self.name, %error, "nothing deleted for lack of space; trying again later");
             }
             LogError::Io { .. } | LogError::Fenced { .. } => {

@@ -61,7 +61,7 @@ impl FlushState {
     pub fn change(&mut self, limits: FlushLimits, log_end: LogEndOffset) {
         let was_left = self.limits.messages > 1 && log_end.offset() > self.submitted;
         sometimes!(
-            "what was left to the page cache is to be on the disk from now on",
+            "a partition with unsynced records was set to sync every append",
             was_left && limits.messages == 1
         );
         self.limits = limits;

@@ -93,7 +93,7 @@ pub(crate) async fn fetch(
     let response = client.call_at(version, &request).await?;
     let error = code(response.error_code);
     if by_id && !session.handle_response(response.session_id, error) {
-        sometimes!("a leader had forgotten what a follower asks for");
+        sometimes!("a leader had lost a follower's fetch session");
         return Ok(BTreeMap::new());
     }
     if error.is_error() {

@@ -128,7 +128,7 @@ impl Fetcher {
             let Some(position) = partition.fetch_position().await else { continue };
             let is_delayed = self.backoff.is_delayed(partition.id, position.next.leader_epoch, now);
             if delay > Duration::ZERO && partition.is_throttled().await {
-                sometimes!("a follower was held to its own rate");
+                sometimes!("a follower throttled its own fetches");
                 // the rate may change meanwhile
                 self.throttled_until = Some(now.after(delay.min(THROTTLED_MAX)));
                 continue;

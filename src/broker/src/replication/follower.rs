@@ -125,7 +125,7 @@ impl Partition {
             Reset::Keep => NextStep::BackOff,
             Reset::Truncate(to) => self.truncate(&mut writer, to, leader_start).await,
             Reset::RestartAt(at) => {
-                sometimes!("a follower began anew where its leader's log starts");
+                sometimes!("a follower restarted its log at its leader's start");
                 self.until_synced().await;
                 match log.restart_at(at).await {
                     Ok(()) => {

@@ -92,7 +92,7 @@ impl Partition {
         let throttle = (throttled && !is_in_sync).then_some(&self.services.throttles.leader);
         if let Some(throttle) = throttle {
             if throttle.delay().await > Duration::ZERO {
-                sometimes!("a follower was held to its leader's rate");
+                sometimes!("a follower was throttled by its leader");
                 return Ok(FollowerAnswer { is_throttled: true, ..answer });
             }
             limit = limit.min(throttle.burst().await);

@@ -55,7 +55,7 @@ pub(crate) async fn remove_damaged(
         }
         match next.hosted.get(&id) {
             Some(Hosted::Online(partition)) if begin_replacement(node, partition, registered).await => {
-                sometimes!("a log that had rotted was let go, as others have all");
+                sometimes!("a corrupted log was rebuilt from the other replicas");
                 tracing::warn!(partition = %partition.name, "the log is damaged, and is created again from the other replicas");
                 removal.remove(&topic.name, id, next).await;
             }

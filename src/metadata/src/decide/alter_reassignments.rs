@@ -157,7 +157,7 @@ fn cancel(
         Ok(isr) => isr,
         Err(0) => Vec::new(),
         Err(left) => {
-            sometimes!("a reassignment could not be taken back");
+            sometimes!("a reassignment could not be cancelled");
             return impossible(&format!("only {left} of the original replicas are in sync: try again later"));
         }
     };
@@ -169,7 +169,7 @@ fn cancel(
     if isr.is_empty() && !has_all_records && !(allowed && replica_ids.iter().any(may_lead)) {
         return impossible("it would require an unclean leader election");
     }
-    sometimes!("a reassignment was taken back");
+    sometimes!("a reassignment was cancelled");
     Ok(change(image, topic, index, partition, before, isr, Election::configured(allowed)))
 }
 

@@ -84,7 +84,7 @@ pub(crate) fn partition_changes(image: &Image, settings: &Settings, event: Event
                                 Records::Unknown => false,
                             };
                         sometimes!(
-                            "what a broker synced before it crashed was counted on",
+                            "a crashed broker with synced logs stayed eligible",
                             has_all && retained.records == Records::Synced
                         );
                         (!has_all).then_some(broker)

@@ -49,7 +49,7 @@ pub(super) fn admission_after_crash(
         return Admission::Accept;
     }
     let is_first = sessions.add_successor(broker.id, broker.epoch);
-    sometimes!("a broker that crashed waited for word of others");
+    sometimes!("a crashed broker's registration waited for others");
     if !unheard.iter().any(|other| sessions.may_be_alive(other.id, other.epoch, now)) {
         sometimes!("brokers that crashed together were fenced together");
         unheard.iter().for_each(|other| sessions.end(other.id, other.epoch));
