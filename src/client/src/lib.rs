@@ -76,7 +76,7 @@ pub use configs::{ConfigChange, ConfigSetting, Configured};
 pub use consume::{FetchOptions, Fetched, OffsetAt, OffsetSpec, PartitionReader};
 pub use consumer::{
     Assignor, Committer, Consumer, ConsumerConfig, ConsumerError, ConsumerEvent, ConsumerRecord,
-    GroupMetadata, OffsetReset, RecordBatch, RecordStream,
+    GroupMetadata, GroupProtocol, OffsetReset, RecordBatch, RecordStream,
 };
 pub use error::{ClientError, ProduceError};
 pub use group_calls::PerGroup;

@@ -242,6 +242,7 @@ async fn fenced(inner: &Inner, group: &str, sent: &Standing, error: &ClientError
             | ErrorCode::FencedInstanceId
             | ErrorCode::RebalanceInProgress),
         ) => code,
+        Some(ErrorCode::StaleMemberEpoch) => return stale(inner, group, sent).await,
         _ => return Fenced::No,
     };
     let Standing::Member { identity, is_settled } = sent else { return Fenced::No };
@@ -266,5 +267,21 @@ async fn fenced(inner: &Inner, group: &str, sent: &Standing, error: &ClientError
         // the coordinator waits for the other members; this one is still in the group
         ErrorCode::RebalanceInProgress => Fenced::No,
         _ => Fenced::Out(ConsumerError::MembershipLost { group: group.to_owned() }),
+    }
+}
+
+/// The coordinator of a consumer group has raised the member's epoch. The next heartbeat brings the new one.
+async fn stale(inner: &Inner, group: &str, sent: &Standing) -> Fenced {
+    let Standing::Member { identity: Some(identity), .. } = sent else { return Fenced::No };
+    let refused = (identity.generation, ErrorCode::StaleMemberEpoch);
+    inner.control.with(|control| control.refused = Some(refused)).await;
+    inner.changed.notify_one();
+    let changed = inner.progress.until(|| inner.standing.with_now(|now| now != sent));
+    if inner.client.runtime.timeout(inner.client.config.api_timeout, changed).await.is_err() {
+        return Fenced::No;
+    }
+    match inner.standing.with(|now| matches!(now, Standing::Member { identity: Some(_), .. })).await {
+        true => Fenced::Waited,
+        false => Fenced::Out(ConsumerError::MembershipLost { group: group.to_owned() }),
     }
 }

@@ -62,6 +62,23 @@ impl fmt::Display for Assignor {
     }
 }
 
+/// How a consumer gets its partitions from its group: `group.protocol`. A group can have members of both
+/// protocols, so its consumers can change one after another.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[non_exhaustive]
+pub enum GroupProtocol {
+    /// `classic`: all members join again for each rebalance, and one of them assigns the partitions.
+    #[default]
+    Classic,
+    /// `consumer` (KIP-848): the coordinator assigns the partitions, and only those that move are paused. The
+    /// group's settings on the broker replace `session_timeout`, `heartbeat_interval` and `assignors`. Needs
+    /// Apache Kafka 4.0 or newer.
+    Consumer {
+        /// `group.remote.assignor`, such as `uniform` or `range`. `None`: the coordinator chooses.
+        assignor: Option<String>,
+    },
+}
+
 /// The settings of a consumer.
 #[derive(Clone, Debug)]
 pub struct ConsumerConfig {

@@ -5,15 +5,15 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_machine::React;
 use milena_rpc::RpcClient;
 use milena_runtime::sync::mpsc;
 use milena_types::{Instant, TopicName};
 
 use super::commits::{self, What};
-use super::membership::{Action, Event, Membership, Settings, Standing};
+use super::membership::{Action, Event, Membership, Protocol, Settings, Standing};
 use super::partition::Start;
-use super::{Close, Inner, Subscription, requests};
+use super::reconciler::Reconciler;
+use super::{Close, GroupProtocol, Inner, Subscription, requests};
 use crate::{ClientError, ConsumerError};
 
 /// The capacity of the queue of answers. The driver takes them at once.
@@ -52,7 +52,7 @@ enum Leaving {
 
 struct Driver {
     inner: Arc<Inner>,
-    membership: Membership,
+    membership: Box<dyn Protocol>,
     answers: mpsc::Sender<Answer>,
     /// The connection on which the member joins. The coordinator answers JoinGroup after minutes, so no other
     /// request may wait behind it.
@@ -112,8 +112,12 @@ impl Driver {
             is_cooperative: config.is_cooperative(),
         };
         let now = client.runtime.clock.now();
+        let random = client.runtime.entropy.next_u64();
         Driver {
-            membership: Membership::new(settings, client.runtime.entropy.next_u64()),
+            membership: match inner.protocol.clone() {
+                GroupProtocol::Classic => Box::new(Membership::new(settings, random)),
+                GroupProtocol::Consumer { assignor } => Box::new(Reconciler::new(settings, assignor, random)),
+            },
             answers,
             line: None,
             subscription: Subscription::Nothing,
@@ -162,6 +166,9 @@ impl Driver {
             self.subscription = subscription;
             match &self.subscription {
                 Subscription::Topics(topics) => self.feed(Event::Subscribed(topics.clone())).await,
+                Subscription::Pattern(pattern) => {
+                    self.feed(Event::SubscribedToPattern(pattern.clone())).await
+                }
                 Subscription::Matching(_) => self.list_at = now,
                 Subscription::Partitions | Subscription::Nothing => self.publish_standing().await,
             }
@@ -362,7 +369,8 @@ impl Driver {
                     Some(_) => config.metadata_max_age,
                     None => config.retry_backoff_max,
                 });
-                if let Some(topics) = topics.filter(|_| self.leaving == Leaving::No) {
+                let is_wanted = matches!(self.subscription, Subscription::Matching(_));
+                if let Some(topics) = topics.filter(|_| is_wanted && self.leaving == Leaving::No) {
                     self.feed(Event::Subscribed(topics)).await;
                 }
             }
@@ -430,6 +438,19 @@ impl Driver {
                     requests::leave(&inner, request).await;
                     Answer::Left
                 });
+            }
+            Action::ConsumerBeat(attempt, request) => self.start(async move {
+                Answer::Event(Event::ConsumerBeat(attempt, requests::consumer_beat(&inner, &request).await))
+            }),
+            Action::ConsumerLeave(request) => {
+                self.leave_requests += 1;
+                self.start(async move {
+                    requests::consumer_leave(&inner, request).await;
+                    Answer::Left
+                });
+            }
+            Action::Resolve(topics) => {
+                self.start(async move { Answer::Event(requests::resolve(&inner, topics).await) });
             }
             Action::Assign(added) => {
                 inner.inbox.with(|inbox| inbox.assign(added, Start::Committed, now)).await

@@ -10,7 +10,7 @@ pub struct GroupMetadata {
     pub group: String,
     /// The id that the coordinator has given to the member.
     pub member_id: String,
-    /// The generation of the group: it rises with each rebalance.
+    /// The generation of the group: it rises with each rebalance. In a consumer group, the member epoch.
     pub generation: i32,
     /// The `group.instance.id` of a static member.
     pub instance: Option<String>,

@@ -5,14 +5,16 @@
 //! from SyncGroup. Partitions are given up only after the application has finished with them, which it shows
 //! by asking for the next record. So a slow application delays a rebalance, but no partition has two owners.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
 use milena_machine::{Now, React};
 use milena_probe::{always, sometimes};
 use milena_rpc::RpcError;
-use milena_types::{ErrorCode, Instant, TopicName, TopicPartition};
+use milena_types::{ErrorCode, Instant, TopicId, TopicName, TopicPartition};
+use milena_wire::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
+use milena_wire::messages::consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse;
 use milena_wire::messages::heartbeat_request::HeartbeatRequest;
 use milena_wire::messages::join_group_request::{JoinGroupRequest, JoinGroupRequestProtocol};
 use milena_wire::messages::join_group_response::JoinGroupResponse;
@@ -46,11 +48,46 @@ pub(super) struct Settings {
     pub(super) is_cooperative: bool,
 }
 
+impl Settings {
+    /// The wait after `failures` earlier failures. `random` spreads the retries of many members.
+    pub(super) fn backoff(&self, failures: u32, random: &mut u64) -> Duration {
+        backoff(self.retry_backoff, self.retry_backoff_max, failures, next_random(random))
+    }
+
+    /// The error for the application.
+    pub(super) fn name(&self, error: ClientError) -> ConsumerError {
+        match (error.code(), &self.instance) {
+            (Some(ErrorCode::FencedInstanceId), Some(instance)) => {
+                ConsumerError::Fenced { instance: instance.clone() }
+            }
+            _ => error.into(),
+        }
+    }
+}
+
+/// A membership in one of the group protocols, as the driver sees it.
+pub(super) trait Protocol: React<Event = Event, Action = Action> + Send + Sync {
+    /// How the consumer can commit now.
+    fn standing(&self) -> Standing;
+
+    /// Whether the member waits for `Event::Released`.
+    fn is_releasing(&self) -> bool;
+
+    /// Whether the member is out of the group until the application goes on.
+    fn has_left(&self) -> bool;
+
+    /// The topics whose partitions the driver must count from time to time, because this member is the
+    /// leader.
+    fn watched(&self) -> Option<&BTreeSet<TopicName>>;
+}
+
 /// What happened.
 #[derive(Debug)]
 pub(super) enum Event {
     /// The application wants to read these topics; at least one.
     Subscribed(BTreeSet<TopicName>),
+    /// The application wants to read the topics that the coordinator finds with this regular expression.
+    SubscribedToPattern(String),
     /// The application has finished with everything that it had to give up, and wants more.
     Released,
     /// The answer to `Action::Join` of this attempt.
@@ -61,6 +98,10 @@ pub(super) enum Event {
     Synced(u64, Result<SyncGroupResponse, ClientError>),
     /// The answer to a heartbeat of this generation.
     Beat(i32, Result<(), ClientError>),
+    /// The answer to `Action::ConsumerBeat` of this attempt.
+    ConsumerBeat(u64, Result<ConsumerGroupHeartbeatResponse, ClientError>),
+    /// The names that `Action::Resolve` has found.
+    Resolved(BTreeMap<TopicId, TopicName>),
     /// The coordinator refused a commit of this generation.
     CommitRefused(i32, ErrorCode),
     /// The application did not ask for the next record within `max.poll.interval.ms`.
@@ -80,6 +121,10 @@ pub(super) enum Action {
     Sync(u64, SyncGroupRequest),
     Beat(HeartbeatRequest),
     Leave(LeaveGroupRequest),
+    ConsumerBeat(u64, ConsumerGroupHeartbeatRequest),
+    ConsumerLeave(ConsumerGroupHeartbeatRequest),
+    /// Look up the names of these topics.
+    Resolve(BTreeSet<TopicId>),
     /// Read these partitions too.
     Assign(BTreeSet<TopicPartition>),
     /// Let the application finish with these partitions, then report `Event::Released`.
@@ -192,7 +237,7 @@ impl React for Membership {
             Event::CommitRefused(..) => {}
             Event::Overdue => self.overdue(actions),
             Event::Leave(reason) => self.leave(reason, actions),
-            Event::Timer => {}
+            Event::Timer | Event::SubscribedToPattern(_) | Event::ConsumerBeat(..) | Event::Resolved(_) => {}
         }
         self.on_time(now, actions);
     }
@@ -201,6 +246,33 @@ impl React for Membership {
         let beat = (self.is_member() && !self.is_beating).then_some(self.beat_at);
         let join = if let Phase::Waiting(until) = &self.phase { Some(*until) } else { None };
         beat.into_iter().chain(join).min()
+    }
+}
+
+impl Protocol for Membership {
+    fn standing(&self) -> Standing {
+        let identity = || Identity {
+            member_id: self.member_id.clone(),
+            generation: self.generation,
+            instance: self.settings.instance.clone(),
+        };
+        Standing::Member {
+            identity: (self.generation >= 0).then(identity),
+            is_settled: matches!(self.phase, Phase::Stable | Phase::Releasing | Phase::Outside),
+        }
+    }
+
+    fn is_releasing(&self) -> bool {
+        matches!(self.phase, Phase::Releasing)
+    }
+
+    fn has_left(&self) -> bool {
+        let is_out = matches!(self.phase, Phase::Releasing) && self.generation < 0;
+        is_out || matches!(self.phase, Phase::Outside)
+    }
+
+    fn watched(&self) -> Option<&BTreeSet<TopicName>> {
+        self.watched.as_ref().map(|(topics, _)| topics)
     }
 }
 
@@ -226,36 +298,6 @@ impl Membership {
             beat_failures: 0,
             random,
         }
-    }
-
-    /// How the consumer can commit now.
-    pub(super) fn standing(&self) -> Standing {
-        let identity = || Identity {
-            member_id: self.member_id.clone(),
-            generation: self.generation,
-            instance: self.settings.instance.clone(),
-        };
-        Standing::Member {
-            identity: (self.generation >= 0).then(identity),
-            is_settled: matches!(self.phase, Phase::Stable | Phase::Releasing | Phase::Outside),
-        }
-    }
-
-    /// Whether the member waits for `Event::Released`.
-    pub(super) fn is_releasing(&self) -> bool {
-        matches!(self.phase, Phase::Releasing)
-    }
-
-    /// Whether the member is out of the group until the application goes on.
-    pub(super) fn has_left(&self) -> bool {
-        let is_out = matches!(self.phase, Phase::Releasing) && self.generation < 0;
-        is_out || matches!(self.phase, Phase::Outside)
-    }
-
-    /// The topics whose partitions the driver must count from time to time, because this member is the
-    /// leader.
-    pub(super) fn watched(&self) -> Option<&BTreeSet<TopicName>> {
-        self.watched.as_ref().map(|(topics, _)| topics)
     }
 
     /// Whether the coordinator expects heartbeats. It does not while it holds the answer to JoinGroup.
@@ -477,23 +519,18 @@ impl Membership {
             Some(ErrorCode::IllegalGeneration) => self.lose(actions),
             Some(ErrorCode::RebalanceInProgress) => {}
             _ if error.is_retriable() => {}
-            _ => return self.fail(self.name(error), actions),
+            _ => return self.fail(self.settings.name(error), actions),
         }
         if !matches!(self.phase, Phase::Releasing) {
             let is_first = self.failures == 0 && !error.is_retriable();
-            let wait = if is_first { Duration::ZERO } else { self.backoff(self.failures) };
+            let wait = if is_first {
+                Duration::ZERO
+            } else {
+                self.settings.backoff(self.failures, &mut self.random)
+            };
             self.phase = Phase::Waiting(now.after(wait));
         }
         self.failures = self.failures.saturating_add(1);
-    }
-
-    fn name(&self, error: ClientError) -> ConsumerError {
-        match (error.code(), &self.settings.instance) {
-            (Some(ErrorCode::FencedInstanceId), Some(instance)) => {
-                ConsumerError::Fenced { instance: instance.clone() }
-            }
-            _ => error.into(),
-        }
     }
 
     /// The member is out of the group, or at least its generation is over.
@@ -554,10 +591,10 @@ impl Membership {
                 }
             }
             _ if error.is_retriable() => {
-                self.beat_at = now.after(self.backoff(self.beat_failures));
+                self.beat_at = now.after(self.settings.backoff(self.beat_failures, &mut self.random));
                 self.beat_failures = self.beat_failures.saturating_add(1);
             }
-            _ => self.fail(self.name(error.clone()), actions),
+            _ => self.fail(self.settings.name(error.clone()), actions),
         }
     }
 
@@ -618,13 +655,6 @@ impl Membership {
             actions.push(Action::Leave(self.leave_request(&answer.member_id, "the consumer has left")));
         }
     }
-
-    fn backoff(&mut self, failures: u32) -> Duration {
-        // splitmix64: spreads the retries of many members, from the number that the caller chose
-        self.random = self.random.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.random ^ (self.random >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        backoff(self.settings.retry_backoff, self.settings.retry_backoff_max, failures, mixed)
-    }
 }
 
 /// No bytes mean that the leader did not assign anything to this member.
@@ -632,7 +662,13 @@ fn read_assignment(bytes: Bytes) -> Option<BTreeSet<TopicPartition>> {
     if bytes.is_empty() { Some(BTreeSet::new()) } else { decode_assignment(bytes) }
 }
 
-fn millis(span: Duration) -> i32 {
+/// The next number of a sequence (splitmix64) whose start the driver chose.
+pub(super) fn next_random(state: &mut u64) -> u64 {
+    *state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
+    (*state ^ (*state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9)
+}
+
+pub(super) fn millis(span: Duration) -> i32 {
     i32::try_from(span.as_millis()).unwrap_or(i32::MAX)
 }
 

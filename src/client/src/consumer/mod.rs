@@ -1,6 +1,6 @@
-//! The consumer. This file has the public API. Two pure cores decide: `membership` about the group, and
-//! `inbox` about what the application gets next. `driver` runs the membership, `reader` fetches records
-//! ahead, and `commits` writes offsets, each in tasks of their own.
+//! The consumer. This file has the public API. Pure cores decide: `membership` (the classic protocol) or
+//! `reconciler` (KIP-848) about the group, and `inbox` about what the application gets next. `driver` runs the
+//! membership, `reader` fetches records ahead, and `commits` writes offsets, each in tasks of their own.
 
 mod assignor;
 mod commits;
@@ -14,6 +14,7 @@ mod partition;
 mod positions;
 mod protocol;
 mod reader;
+mod reconciler;
 mod requests;
 mod stream;
 
@@ -30,7 +31,7 @@ use milena_types::{
 
 use crate::{Client, CommittedOffsets, OffsetSpec};
 use commits::What;
-pub use config::{Assignor, ConsumerConfig, OffsetReset};
+pub use config::{Assignor, ConsumerConfig, GroupProtocol, OffsetReset};
 pub use error::ConsumerError;
 pub use group_metadata::GroupMetadata;
 use inbox::{Inbox, Item};
@@ -103,6 +104,8 @@ enum Subscription {
     Nothing,
     Topics(BTreeSet<TopicName>),
     Matching(Arc<dyn Fn(&TopicName) -> bool + Send + Sync>),
+    /// A regular expression that the coordinator evaluates.
+    Pattern(String),
     /// The partitions in the inbox, without the help of a group.
     Partitions,
 }
@@ -110,7 +113,7 @@ enum Subscription {
 impl Subscription {
     /// Whether a group assigns the partitions.
     fn is_shared(&self) -> bool {
-        matches!(self, Subscription::Topics(_) | Subscription::Matching(_))
+        matches!(self, Subscription::Topics(_) | Subscription::Matching(_) | Subscription::Pattern(_))
     }
 }
 
@@ -144,6 +147,7 @@ struct Control {
 struct Inner {
     client: Client,
     config: ConsumerConfig,
+    protocol: GroupProtocol,
     inbox: Shared<Inbox>,
     control: Shared<Control>,
     standing: Shared<Standing>,
@@ -189,8 +193,13 @@ pub struct Consumer {
 }
 
 impl Consumer {
-    /// Creates a consumer that reads nothing yet.
+    /// Creates a consumer that reads nothing yet. It uses the classic group protocol.
     pub fn new(client: &Client, config: ConsumerConfig) -> Consumer {
+        Consumer::with_protocol(client, config, GroupProtocol::Classic)
+    }
+
+    /// Creates a consumer that reads nothing yet, and uses `protocol` when it subscribes.
+    pub fn with_protocol(client: &Client, config: ConsumerConfig, protocol: GroupProtocol) -> Consumer {
         let runtime = client.runtime.clone();
         let inner = Arc::new(Inner {
             client: client.clone(),
@@ -203,6 +212,7 @@ impl Consumer {
             wanted: Notify::new(),
             progress: Signal::new(),
             config,
+            protocol,
         });
         inner.spawn("consumer", driver::run(inner.clone()));
         inner.spawn("consumer-reader", reader::run(inner.clone()));
@@ -232,6 +242,24 @@ impl Consumer {
     ) -> Result<(), ConsumerError> {
         self.inner.config.check_membership()?;
         self.inner.subscribe(Subscription::Matching(Arc::new(matches)))
+    }
+
+    /// Reads all topics whose whole name matches `pattern`, a regular expression in RE2's syntax, together
+    /// with the other members of the group. The coordinator finds the topics, so this needs
+    /// [`GroupProtocol::Consumer`]. If it refuses the pattern, the `next` functions return
+    /// `INVALID_REGULAR_EXPRESSION`.
+    pub fn subscribe_pattern(&self, pattern: &str) -> Result<(), ConsumerError> {
+        self.inner.config.check_membership()?;
+        let invalid = |text: &str| Err(ConsumerError::InvalidConfig(text.to_owned()));
+        if self.inner.protocol == GroupProtocol::Classic {
+            return invalid(
+                "a pattern needs the group protocol `consumer`; with `classic`, use subscribe_matching",
+            );
+        }
+        if pattern.is_empty() {
+            return invalid("the pattern of a subscription is empty");
+        }
+        self.inner.subscribe(Subscription::Pattern(pattern.to_owned()))
     }
 
     /// Reads these partitions without sharing them with a group. Replaces all partitions from before; commit

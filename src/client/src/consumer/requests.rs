@@ -1,21 +1,25 @@
 //! The requests of a member to its group. Each is sent once; the membership decides what follows from an
 //! error.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use milena_rpc::{RpcClient, RpcConfig, RpcError};
-use milena_types::{ErrorCode, TopicName};
+use milena_types::{ErrorCode, TopicId, TopicName};
 use milena_wire::Request;
+use milena_wire::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
+use milena_wire::messages::consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse;
 use milena_wire::messages::heartbeat_request::HeartbeatRequest;
 use milena_wire::messages::join_group_request::JoinGroupRequest;
 use milena_wire::messages::leave_group_request::LeaveGroupRequest;
+use milena_wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
 use milena_wire::messages::sync_group_request::SyncGroupRequest;
 
 use super::Inner;
 use super::driver::Answer;
-use super::membership::Event;
+use super::membership::{Event, Standing};
 use crate::backoff::backoff;
+use crate::groups::check;
 use crate::{Client, ClientError};
 
 /// How much longer than the rebalance timeout the coordinator may take to answer JoinGroup, as in Kafka's
@@ -112,23 +116,84 @@ async fn forget_coordinator(client: &Client, group: &str, error: Option<&ClientE
     }
 }
 
-/// Sends a heartbeat. Without an answer within a third of the session timeout, another coordinator is looked
-/// for.
+/// Sends a heartbeat to a classic group.
 pub(super) async fn beat(inner: &Inner, request: HeartbeatRequest) -> Event {
     let group = request.group_id.to_string();
     let answer = async {
         let code = inner.client.coordinator(&group).await?.call(&request).await?.error_code;
         if code == 0 { Ok(()) } else { Err(ClientError::api("sending a heartbeat", code)) }
     };
+    Event::Beat(request.generation_id, wait_for_beat(inner, &group, answer).await)
+}
+
+/// Sends a heartbeat to a consumer group.
+pub(super) async fn consumer_beat(
+    inner: &Inner,
+    request: &ConsumerGroupHeartbeatRequest,
+) -> Result<ConsumerGroupHeartbeatResponse, ClientError> {
+    let group = &*request.group_id;
+    let answer = async {
+        let reply = inner.client.coordinator(group).await?.call(request).await?;
+        let what = || format!("sending a heartbeat to group {group:?}");
+        check(what, reply.error_code, reply.error_message.as_ref()).map(|()| reply)
+    };
+    wait_for_beat(inner, group, answer).await
+}
+
+/// Without an answer within a third of the session timeout, another coordinator is looked for.
+async fn wait_for_beat<T>(
+    inner: &Inner,
+    group: &str,
+    answer: impl Future<Output = Result<T, ClientError>>,
+) -> Result<T, ClientError> {
     let max = inner.config.session_timeout / 3;
     let answer = match inner.client.runtime.timeout(max, answer).await {
         Ok(answer) => answer,
         Err(_) => Err(RpcError::TimedOut { what: format!("no answer to a heartbeat within {max:?}") }.into()),
     };
     if let Err(error) = &answer {
-        inner.client.coordinator_failed(&group, error).await;
+        inner.client.coordinator_failed(group, error).await;
     }
-    Event::Beat(request.generation_id, answer)
+    answer
+}
+
+/// Leaves a consumer group.
+pub(super) async fn consumer_leave(inner: &Inner, request: ConsumerGroupHeartbeatRequest) {
+    let mut retry = inner.client.retry_change(format!("leaving group {:?}", &*request.group_id));
+    while let Err(error) = consumer_beat(inner, &request).await {
+        if let Err(error) = retry.after(error, None).await {
+            tracing::debug!("{error}");
+            return;
+        }
+        // a static member joins again with the same id, and a late request would end that membership
+        let outside = Standing::Member { identity: None, is_settled: true };
+        if request.instance_id.is_some() && inner.standing.with(|now| *now != outside).await {
+            return;
+        }
+    }
+}
+
+/// Looks up the names of `topics`. Those that the broker does not know are left out.
+pub(super) async fn resolve(inner: &Inner, topics: BTreeSet<TopicId>) -> Event {
+    let by_id = |topic_id| MetadataRequestTopic { topic_id, name: None, ..Default::default() };
+    let request = MetadataRequest {
+        topics: Some(topics.into_iter().map(by_id).collect()),
+        allow_auto_topic_creation: false,
+        ..MetadataRequest::default()
+    };
+    let found = async { Ok(inner.client.any_connection().await?.call(&request).await?.topics) };
+    let found = found.await.unwrap_or_else(|error: ClientError| {
+        tracing::debug!("a consumer cannot look up the names of its topics: {error}");
+        Vec::new()
+    });
+    let mut names = BTreeMap::new();
+    for topic in found {
+        let Some(Ok(name)) = topic.name.as_deref().map(TopicName::new) else { continue };
+        // the client may know an earlier topic of this name
+        inner.client.mark_stale(&name).await;
+        names.insert(topic.topic_id, name);
+    }
+    Event::Resolved(names)
 }
 
 /// Leaves the group, so that the others need not wait for the session timeout.

@@ -1,0 +1,357 @@
+//! The membership of a consumer in a group whose coordinator assigns the partitions (KIP-848). No I/O and no
+//! clock: the driver sends the heartbeats and passes the answers on.
+//!
+//! An answer may bring a new assignment. The member first gives up what is not in it, reports that with the
+//! next heartbeat, and reads its other partitions all the while.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use milena_machine::{Now, React};
+use milena_types::{ErrorCode, Instant, PartitionIndex, TopicId, TopicName, TopicPartition, Uuid};
+use milena_wire::Str;
+use milena_wire::messages::consumer_group_heartbeat_request::{
+    ConsumerGroupHeartbeatRequest, TopicPartitions,
+};
+use milena_wire::messages::consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse;
+
+use super::membership::{Action, Event, Identity, Protocol, Settings, Standing, millis, next_random};
+use crate::ClientError;
+
+/// The member epoch of a request to join.
+const JOIN: i32 = 0;
+/// The member epoch of a request to leave.
+const LEAVE: i32 = -1;
+/// The member epoch with which a static member leaves. The group keeps its partitions for the session timeout.
+const LEAVE_STATIC: i32 = -2;
+
+/// A partition as the coordinator identifies it. A topic that is created again has other partitions.
+type PartitionId = (TopicId, PartitionIndex);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Phase {
+    /// Nothing is subscribed.
+    Outside,
+    /// Out of the group until the application has seen why.
+    Paused,
+    /// Sends heartbeats.
+    Active,
+}
+
+/// The membership.
+pub(super) struct Reconciler {
+    settings: Settings,
+    assignor: Option<String>,
+    phase: Phase,
+    topics: BTreeSet<TopicName>,
+    /// Empty: the coordinator must forget an earlier pattern.
+    pattern: Option<String>,
+    member_id: String,
+    epoch: i32,
+    /// The last assignment from the coordinator.
+    assigned: BTreeSet<PartitionId>,
+    /// Whether the application has been told of `assigned`.
+    is_announced: bool,
+    /// The names of the assigned topics, as far as they are known.
+    names: BTreeMap<TopicId, TopicName>,
+    /// The partitions that this member reads.
+    owned: BTreeMap<PartitionId, TopicPartition>,
+    /// Those that the application has not finished with.
+    releasing: BTreeMap<PartitionId, TopicPartition>,
+    /// Whether the coordinator may not know the subscription or the partitions of this member.
+    has_news: bool,
+    /// The number of the last heartbeat.
+    attempt: u64,
+    /// `None` while a heartbeat has no answer.
+    beat_at: Option<Instant>,
+    beat_failures: u32,
+    /// When names may be looked up again; `None` while that has no answer.
+    resolve_at: Option<Instant>,
+    resolve_failures: u32,
+    random: u64,
+}
+
+impl React for Reconciler {
+    type Event = Event;
+    type Action = Action;
+
+    fn on_event(&mut self, event: Event, now: Now, actions: &mut Vec<Action>) {
+        let now = now.monotonic;
+        match event {
+            Event::Subscribed(topics) => {
+                let pattern = self.pattern.as_ref().map(|_| String::new());
+                self.subscribe(topics, pattern, actions);
+            }
+            Event::SubscribedToPattern(pattern) => self.subscribe(BTreeSet::new(), Some(pattern), actions),
+            Event::Released => self.released(actions),
+            Event::ConsumerBeat(attempt, answer) if attempt == self.attempt => match answer {
+                Ok(answer) => self.accepted(answer, now, actions),
+                Err(error) => self.refused(error, now, actions),
+            },
+            Event::ConsumerBeat(_, answer) => self.leave_again(answer.ok(), actions),
+            Event::Resolved(names) => self.resolved(names, now, actions),
+            // the answer to a heartbeat tells what has happened
+            Event::CommitRefused(epoch, _) => self.has_news |= epoch == self.epoch,
+            Event::Overdue if self.phase == Phase::Active => {
+                self.leave(now, actions);
+                self.phase = Phase::Paused;
+                actions.push(Action::Lose(self.reset()));
+            }
+            Event::Leave(_) if self.phase != Phase::Outside => {
+                self.leave(now, actions);
+                self.phase = Phase::Outside;
+                self.reset();
+            }
+            Event::Overdue | Event::Leave(_) | Event::Timer => {}
+            Event::Joined(..) | Event::Counted(..) | Event::Synced(..) | Event::Beat(..) => {}
+        }
+        self.on_time(now, actions);
+    }
+
+    fn next_deadline(&self) -> Option<Instant> {
+        let resolve = self.resolve_at.filter(|_| self.unnamed().next().is_some());
+        self.beat_at.into_iter().chain(resolve).min().filter(|_| self.phase == Phase::Active)
+    }
+}
+
+impl Protocol for Reconciler {
+    fn standing(&self) -> Standing {
+        let identity = || Identity {
+            member_id: self.member_id.clone(),
+            generation: self.epoch,
+            instance: self.settings.instance.clone(),
+        };
+        let is_member = self.epoch > JOIN;
+        Standing::Member { identity: is_member.then(identity), is_settled: is_member || self.has_left() }
+    }
+
+    fn is_releasing(&self) -> bool {
+        self.phase == Phase::Paused || !self.releasing.is_empty()
+    }
+
+    fn has_left(&self) -> bool {
+        self.phase != Phase::Active
+    }
+
+    fn watched(&self) -> Option<&BTreeSet<TopicName>> {
+        None
+    }
+}
+
+impl Reconciler {
+    /// A consumer that is not in its group yet. Its member ids and the times of its retries follow from
+    /// `random`.
+    pub(super) fn new(settings: Settings, assignor: Option<String>, mut random: u64) -> Reconciler {
+        Reconciler {
+            settings,
+            assignor,
+            phase: Phase::Outside,
+            topics: BTreeSet::new(),
+            pattern: None,
+            member_id: new_member_id(&mut random),
+            epoch: JOIN,
+            assigned: BTreeSet::new(),
+            is_announced: false,
+            names: BTreeMap::new(),
+            owned: BTreeMap::new(),
+            releasing: BTreeMap::new(),
+            has_news: true,
+            attempt: 0,
+            beat_at: Some(Instant::default()),
+            beat_failures: 0,
+            resolve_at: Some(Instant::default()),
+            resolve_failures: 0,
+            random,
+        }
+    }
+
+    fn on_time(&mut self, now: Instant, actions: &mut Vec<Action>) {
+        if self.phase != Phase::Active {
+            return;
+        }
+        // other members may wait for the news
+        let is_urgent = self.has_news && self.beat_failures == 0;
+        if self.beat_at.take_if(|at| *at <= now || is_urgent).is_some() {
+            self.attempt += 1;
+            let request = match std::mem::take(&mut self.has_news) {
+                true => self.full_request(),
+                false => self.request(&self.member_id, self.epoch),
+            };
+            actions.push(Action::ConsumerBeat(self.attempt, request));
+        }
+        if self.unnamed().next().is_some() && self.resolve_at.take_if(|at| *at <= now).is_some() {
+            actions.push(Action::Resolve(self.unnamed().collect()));
+        }
+    }
+
+    /// The assigned topics whose names are not known.
+    fn unnamed(&self) -> impl Iterator<Item = TopicId> {
+        self.assigned.iter().map(|(topic, _)| *topic).filter(|topic| !self.names.contains_key(topic))
+    }
+
+    fn request(&self, member_id: &str, member_epoch: i32) -> ConsumerGroupHeartbeatRequest {
+        ConsumerGroupHeartbeatRequest {
+            group_id: Str::copy_from(&self.settings.group),
+            member_id: Str::copy_from(member_id),
+            member_epoch,
+            instance_id: self.settings.instance.as_deref().map(Str::copy_from),
+            ..ConsumerGroupHeartbeatRequest::default()
+        }
+    }
+
+    /// A heartbeat with all fields. Its answer has the assignment, even if that has not changed.
+    fn full_request(&self) -> ConsumerGroupHeartbeatRequest {
+        // Assigned partitions count even if they are not read yet. Reading may begin while this request is on
+        // its way, and the coordinator gives away at once what a member does not report.
+        let mut held: BTreeMap<TopicId, BTreeSet<i32>> = BTreeMap::new();
+        for (topic, index) in self.assigned.iter().chain(self.owned.keys()).chain(self.releasing.keys()) {
+            held.entry(*topic).or_default().insert(index.get());
+        }
+        let topic = |(topic_id, indexes)| TopicPartitions {
+            topic_id,
+            partitions: Vec::from_iter(indexes),
+            ..Default::default()
+        };
+        ConsumerGroupHeartbeatRequest {
+            rack_id: self.settings.rack.as_deref().filter(|rack| !rack.is_empty()).map(Str::copy_from),
+            rebalance_timeout_ms: millis(self.settings.rebalance_timeout),
+            subscribed_topic_names: Some(self.topics.iter().map(Str::from).collect()),
+            subscribed_topic_regex: self.pattern.as_deref().map(Str::copy_from),
+            server_assignor: self.assignor.as_deref().map(Str::copy_from),
+            topic_partitions: Some(held.into_iter().map(topic).collect()),
+            ..self.request(&self.member_id, self.epoch)
+        }
+    }
+
+    fn subscribe(&mut self, topics: BTreeSet<TopicName>, pattern: Option<String>, actions: &mut Vec<Action>) {
+        if self.phase == Phase::Outside {
+            self.phase = Phase::Active;
+        }
+        if (&topics, &pattern) != (&self.topics, &self.pattern) {
+            // a request for metadata creates missing topics where that is allowed; a heartbeat does not
+            actions.push(Action::Count(topics.clone()));
+            (self.topics, self.pattern, self.has_news) = (topics, pattern, true);
+            self.reconcile(actions);
+        }
+    }
+
+    fn released(&mut self, actions: &mut Vec<Action>) {
+        if self.phase == Phase::Paused {
+            self.phase = Phase::Active;
+        }
+        self.releasing.clear();
+        self.has_news = true;
+        self.reconcile(actions);
+    }
+
+    fn accepted(&mut self, answer: ConsumerGroupHeartbeatResponse, now: Instant, actions: &mut Vec<Action>) {
+        let interval = Duration::from_millis(answer.heartbeat_interval_ms.max(1).unsigned_abs().into());
+        self.beat_at = Some(now.after(interval));
+        self.beat_failures = 0;
+        self.epoch = answer.member_epoch;
+        let Some(assignment) = answer.assignment else { return };
+        let assigned: BTreeSet<PartitionId> = (assignment.topic_partitions.iter())
+            .flat_map(|topic| topic.partitions.iter().map(|index| (topic.topic_id, PartitionIndex(*index))))
+            .collect();
+        if assigned != self.assigned {
+            let topics: BTreeSet<TopicId> = assigned.iter().map(|(topic, _)| *topic).collect();
+            self.names.retain(|topic, _| topics.contains(topic));
+            (self.assigned, self.is_announced, self.has_news) = (assigned, false, true);
+        }
+        self.reconcile(actions);
+    }
+
+    fn resolved(&mut self, names: BTreeMap<TopicId, TopicName>, now: Instant, actions: &mut Vec<Action>) {
+        self.names.extend(names);
+        if self.unnamed().next().is_none() {
+            (self.resolve_at, self.resolve_failures) = (Some(now), 0);
+        } else {
+            // the broker that was asked may not know a new topic yet
+            self.resolve_at = Some(now.after(self.settings.backoff(self.resolve_failures, &mut self.random)));
+            self.resolve_failures = self.resolve_failures.saturating_add(1);
+        }
+        self.reconcile(actions);
+    }
+
+    /// Takes one step towards the assignment: gives up partitions, or else starts to read the new ones.
+    fn reconcile(&mut self, actions: &mut Vec<Action>) {
+        if self.epoch == JOIN || !self.releasing.is_empty() {
+            return;
+        }
+        let has_pattern = self.pattern.as_ref().is_some_and(|pattern| !pattern.is_empty());
+        let named = |id: &PartitionId| {
+            let topic = self.names.get(&id.0).filter(|name| has_pattern || self.topics.contains(*name))?;
+            Some((*id, TopicPartition { topic: topic.clone(), partition: id.1 }))
+        };
+        let mut wanted: BTreeMap<PartitionId, TopicPartition> =
+            self.assigned.iter().filter_map(named).collect();
+        (self.owned, self.releasing) =
+            std::mem::take(&mut self.owned).into_iter().partition(|(id, _)| wanted.remove(id).is_some());
+        if !self.releasing.is_empty() {
+            actions.push(Action::Revoke(self.releasing.values().cloned().collect()));
+        } else if !wanted.is_empty() || (!self.is_announced && self.unnamed().next().is_none()) {
+            self.is_announced = true;
+            actions.push(Action::Assign(wanted.values().cloned().collect()));
+            self.owned.append(&mut wanted);
+        }
+    }
+
+    fn refused(&mut self, error: ClientError, now: Instant, actions: &mut Vec<Action>) {
+        self.beat_at = Some(now.after(self.settings.backoff(self.beat_failures, &mut self.random)));
+        self.beat_failures = self.beat_failures.saturating_add(1);
+        // the request or its answer may be lost
+        self.has_news = true;
+        let is_fenced = match error.code() {
+            Some(ErrorCode::UnknownMemberId | ErrorCode::FencedMemberEpoch) => true,
+            // after this member's session had ended, the group was deleted or became a classic one
+            Some(ErrorCode::GroupIdNotFound) => self.epoch != JOIN,
+            _ if error.is_retriable() => return,
+            _ => false,
+        };
+        let lost = self.reset();
+        if !lost.is_empty() {
+            self.phase = Phase::Paused;
+            actions.push(Action::Lose(lost));
+        }
+        if !is_fenced {
+            self.phase = Phase::Paused;
+            actions.push(Action::Fail(self.settings.name(error)));
+        }
+    }
+
+    /// Makes the next heartbeat a request to join. Returns the partitions that the application still has.
+    fn reset(&mut self) -> BTreeSet<TopicPartition> {
+        (self.epoch, self.has_news, self.is_announced) = (JOIN, true, false);
+        self.assigned.clear();
+        self.releasing.append(&mut self.owned);
+        std::mem::take(&mut self.releasing).into_values().collect()
+    }
+
+    fn leave(&mut self, now: Instant, actions: &mut Vec<Action>) {
+        let is_static = self.settings.instance.is_some();
+        let epoch = if is_static { LEAVE_STATIC } else { LEAVE };
+        actions.push(Action::ConsumerLeave(self.request(&self.member_id, epoch)));
+        if !is_static {
+            // if the request is late, it must not end the next membership
+            self.member_id = new_member_id(&mut self.random);
+        }
+        self.attempt += 1;
+        (self.beat_at, self.beat_failures) = (Some(now), 0);
+    }
+
+    /// An answer arrived after this consumer had left. Its request may have joined the group after that, so
+    /// the consumer leaves again.
+    fn leave_again(&self, answer: Option<ConsumerGroupHeartbeatResponse>, actions: &mut Vec<Action>) {
+        if let Some(id) = answer.and_then(|answer| answer.member_id).filter(|id| **id != *self.member_id) {
+            actions.push(Action::ConsumerLeave(self.request(&id, LEAVE)));
+        }
+    }
+}
+
+fn new_member_id(random: &mut u64) -> String {
+    Uuid::from_entropy(next_random(random), next_random(random)).to_string()
+}
+
+#[cfg(test)]
+#[path = "reconciler_test.rs"]
+mod tests;
