@@ -10,8 +10,9 @@ use crate::keys::RACK_SELECTOR;
 use crate::network::Network;
 use crate::node_limits::check_node;
 use crate::{
-    ConfigError, ConnectionsConfig, GroupsConfig, InvalidConfig, Listener, Origin, QuorumConfig,
-    ReplicationConfig, Setting, Settings, TopicConfig, TransactionsConfig, groups, transactions,
+    ConfigError, ConnectionsConfig, GroupsConfig, HttpConfig, InvalidConfig, Listener, Origin, QuorumConfig,
+    RegistryConfig, ReplicationConfig, Setting, Settings, TopicConfig, TransactionsConfig, groups,
+    transactions,
 };
 
 /// The roles of a node.
@@ -107,6 +108,10 @@ pub struct ServerConfig {
     pub cleaner: CleanerConfig,
     /// `milena.log.scrub.*`.
     pub scrubber: ScrubberConfig,
+    /// `http.listeners` and `milena.http.*`.
+    pub http: HttpConfig,
+    /// `milena.registry.*`.
+    pub registry: RegistryConfig,
     /// The configuration of topics without their own.
     pub topic_defaults: TopicConfig,
     /// All settings.
@@ -225,10 +230,7 @@ impl ServerConfig {
             connections_max_idle: connections_max_idle(&settings),
             fetch_max_bytes: size(&settings, "fetch.max.bytes"),
             fetch_session_slots: size(&settings, "max.incremental.fetch.session.cache.slots"),
-            checkpoint_interval: Duration::from_millis(size(
-                &settings,
-                "log.flush.offset.checkpoint.interval.ms",
-            ) as u64),
+            checkpoint_interval: millis(&settings, "log.flush.offset.checkpoint.interval.ms"),
             delete_topics: flag(&settings, "delete.topic.enable"),
             retention_check_interval: span(&settings, "log.retention.check.interval.ms")?,
             initial_task_delay: Duration::from_millis(size(&settings, "log.initial.task.delay.ms") as u64),
@@ -246,6 +248,8 @@ impl ServerConfig {
             transactions: TransactionsConfig::new(&settings),
             cleaner: CleanerConfig::new(&settings),
             scrubber: ScrubberConfig::new(&settings),
+            http: HttpConfig::new(&settings)?,
+            registry: RegistryConfig::new(&settings)?,
             topic_defaults: TopicConfig::of_node(&settings)?,
             settings,
         };
@@ -358,6 +362,10 @@ pub(crate) fn size(settings: &Settings, key: &str) -> usize {
 
 pub(crate) fn flag(settings: &Settings, key: &str) -> bool {
     settings.value(key).boolean().expect("a key with a boolean type and default")
+}
+
+pub(crate) fn millis(settings: &Settings, key: &str) -> Duration {
+    Duration::from_millis(size(settings, key) as u64)
 }
 
 /// A duration that must not be zero.

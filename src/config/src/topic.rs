@@ -7,7 +7,7 @@ use milena_types::{NodeId, PartitionIndex, Timestamp};
 use crate::key::Key;
 use crate::topic_limits::{check_topic, validate_topic_config};
 use crate::value::Value;
-use crate::{ConfigError, InvalidConfig, Settings, topic_key};
+use crate::{ConfigError, InvalidConfig, Settings, SubjectStrategy, topic_key};
 
 /// `cleanup.policy`: what happens to old records.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -116,6 +116,10 @@ pub struct TopicConfig {
     pub leader_throttled: ThrottledReplicas,
     /// `follower.replication.throttled.replicas`.
     pub follower_throttled: ThrottledReplicas,
+    /// `confluent.key.subject.name.strategy`, if `confluent.key.schema.validation` is true.
+    pub key_schemas: Option<SubjectStrategy>,
+    /// `confluent.value.subject.name.strategy`, if `confluent.value.schema.validation` is true.
+    pub value_schemas: Option<SubjectStrategy>,
 }
 
 impl TopicConfig {
@@ -218,6 +222,12 @@ impl Lookup<'_> {
             preallocate: self.flag("preallocate"),
             leader_throttled: ThrottledReplicas::of(&self.value("leader.replication.throttled.replicas")),
             follower_throttled: ThrottledReplicas::of(&self.value("follower.replication.throttled.replicas")),
+            key_schemas: self
+                .flag("confluent.key.schema.validation")
+                .then(|| SubjectStrategy::of(&self.value("confluent.key.subject.name.strategy"))),
+            value_schemas: self
+                .flag("confluent.value.schema.validation")
+                .then(|| SubjectStrategy::of(&self.value("confluent.value.subject.name.strategy"))),
         }
     }
 

@@ -253,6 +253,8 @@ const SAMPLES: &[&str] = &[
     "PLAINTEXT://127.0.0.1:9093",
     "PLAINTEXT://localhost:9092",
     "org.apache.kafka.common.replica.RackAwareReplicaSelector",
+    "registry://:8081",
+    "FULL",
 ];
 
 #[test]

@@ -1,11 +1,21 @@
-//! The table of keys that only Milena has. Kafka will not use their prefix.
+//! The table of keys that only Milena has.
 
-use crate::key::Check::AtLeast;
-use crate::key::Default::Text;
+use crate::key::Check::{Any, AtLeast, Between, Items, NonEmpty, OneOfAnyCase};
+use crate::key::Default::{Null, Text};
 use crate::key::{Key, Kind, key};
 
 /// The keys with type, default and check, in order of names.
 pub(super) static KEYS: &[Key] = &[
+    key("http.listeners", Kind::List, Text(""), Items).supported("The HTTP services to start, each with its address, such as registry://127.0.0.1:8081."),
+    key("milena.http.allowed.origins", Kind::List, Text(""), Items).supported("The origins of web pages that may make changes over HTTP, such as https://kafka.example.com."),
+    key("milena.http.max.connections", Kind::Int, Text("4096"), AtLeast(1)).supported("The most open connections of an HTTP listener."),
+    key("milena.http.max.request.bytes", Kind::Int, Text("4194304"), AtLeast(1)).supported("The largest body of an HTTP request."),
+    key("milena.http.max.requests", Kind::Int, Text("128"), AtLeast(1)).supported("The most requests that an HTTP listener reads and handles at once. Others wait."),
+    key("milena.http.timeout.ms", Kind::Int, Text("30000"), AtLeast(1)).supported("The longest wait for each step of an HTTP request: its head, its turn, its body and its answer."),
+    key("milena.http.users", Kind::Password, Null, Any).supported("The users of HTTP services as name:password, separated by commas. If set, every request needs basic authentication."),
     key("milena.log.scrub.interval.ms", Kind::Long, Text("604800000"), AtLeast(-1)).supported("The time between the starts of two scrubs, in milliseconds, at least 100. A scrub reads every closed segment and checks its checksums, headers and index entries. Damaged records are logged and no longer served. -1 disables scrubbing."),
     key("milena.log.scrub.io.max.bytes.per.second", Kind::Long, Text("10485760"), AtLeast(1)).supported("The most bytes per second that scrubbing reads from all log directories together."),
+    key("milena.registry.compatibility.level", Kind::Text, Text("BACKWARD"), OneOfAnyCase(&["NONE", "BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE"])).supported("The compatibility level of the Schema Registry until one is set through its API."),
+    key("milena.registry.replication.factor", Kind::Short, Null, Between(1, 32767)).supported("The replication factor with which the Schema Registry creates its topics. The default is the offsets.topic.replication.factor of the brokers."),
+    key("milena.registry.topic", Kind::Text, Text("_schemas"), NonEmpty).supported("The topic in which the Schema Registry stores schemas, and from which brokers validate schema ids."),
 ];

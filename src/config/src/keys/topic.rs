@@ -3,6 +3,7 @@
 use crate::key::Check::{Any, AtLeast, Between, BetweenReal, Each, GzipLevel, OneOf, ThrottledReplicas};
 use crate::key::Default::{Null, Text};
 use crate::key::{Key, Kind, key};
+use crate::registry::STRATEGIES;
 
 /// The keys with type, default, check, and the broker keys for their default, in order of names.
 pub(super) static KEYS: &[Key] = &[
@@ -11,6 +12,11 @@ pub(super) static KEYS: &[Key] = &[
     key("compression.lz4.level", Kind::Int, Text("9"), Between(1, 17)).supported("The compression level if `compression.type` is lz4. 9 selects the fast compressor, as in Kafka. Every other level selects the high-compression one.").broker(&[("compression.lz4.level", 1)]),
     key("compression.type", Kind::Text, Text("producer"), OneOf(&["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"])).supported("The codec in which record batches are stored. `producer` stores them as the producer sent them.").broker(&[("compression.type", 1)]),
     key("compression.zstd.level", Kind::Int, Text("3"), Between(-131_072, 22)).supported("The compression level if `compression.type` is zstd.").broker(&[("compression.zstd.level", 1)]),
+    // Confluent's keys. They count as internal, so that a topic without them is described as in Kafka.
+    key("confluent.key.schema.validation", Kind::Boolean, Text("false"), Any).internal().supported("Whether the broker refuses records whose key has no schema id that is registered for its subject."),
+    key("confluent.key.subject.name.strategy", Kind::Text, Text(STRATEGIES[0]), OneOf(&STRATEGIES)).internal().supported("The subjects against which the schema ids of keys are validated."),
+    key("confluent.value.schema.validation", Kind::Boolean, Text("false"), Any).internal().supported("Whether the broker refuses records whose value has no schema id that is registered for its subject."),
+    key("confluent.value.subject.name.strategy", Kind::Text, Text(STRATEGIES[0]), OneOf(&STRATEGIES)).internal().supported("The subjects against which the schema ids of values are validated."),
     key("delete.retention.ms", Kind::Long, Text("86400000"), AtLeast(0)).supported("How long tombstones and transaction markers are kept after the first compaction that read them, in milliseconds.").broker(&[("log.cleaner.delete.retention.ms", 1)]),
     key("errors.deadletterqueue.group.enable", Kind::Boolean, Text("false"), Any),
     key("file.delete.delay.ms", Kind::Long, Text("60000"), AtLeast(0)).supported("How long the files of deleted segments and topics stay on disk under another name, in milliseconds.").broker(&[("log.segment.delete.delay.ms", 1)]),

@@ -1,0 +1,96 @@
+//! The settings of HTTP listeners.
+
+use std::fmt;
+use std::time::Duration;
+
+use crate::server::{millis, size};
+use crate::{ConfigError, Endpoint, InvalidConfig, Settings};
+
+/// `http.listeners` and `milena.http.*`.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct HttpConfig {
+    /// The addresses of the Schema Registry in `http.listeners`.
+    pub registry: Vec<Endpoint>,
+    /// `milena.http.allowed.origins`.
+    pub allowed_origins: Vec<String>,
+    /// `milena.http.max.connections`.
+    pub max_connections: usize,
+    /// `milena.http.max.request.bytes`.
+    pub max_request_bytes: usize,
+    /// `milena.http.max.requests`.
+    pub max_requests: usize,
+    /// `milena.http.timeout.ms`.
+    pub timeout: Duration,
+    /// `milena.http.users`. Empty: no authentication.
+    pub users: Vec<HttpUser>,
+}
+
+/// Credentials for basic authentication. `Debug` leaves out the password.
+#[derive(Clone, PartialEq, Eq)]
+pub struct HttpUser {
+    /// The name, without a colon.
+    pub name: String,
+    /// The password.
+    pub password: String,
+}
+
+impl fmt::Debug for HttpUser {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.name)
+    }
+}
+
+impl HttpConfig {
+    /// Reads the settings. Fails for an unknown service, an invalid address, or a user without a password.
+    pub fn new(settings: &Settings) -> Result<HttpConfig, ConfigError> {
+        let listeners = settings.value("http.listeners");
+        let registry: Result<_, _> = listeners.list().iter().map(|text| listener(text)).collect();
+        Ok(HttpConfig {
+            registry: registry.map_err(|reason| settings.refuse("http.listeners", reason))?,
+            allowed_origins: settings.value("milena.http.allowed.origins").list().to_vec(),
+            max_connections: size(settings, "milena.http.max.connections"),
+            max_request_bytes: size(settings, "milena.http.max.request.bytes"),
+            max_requests: size(settings, "milena.http.max.requests"),
+            timeout: millis(settings, "milena.http.timeout.ms"),
+            users: users(settings)?,
+        })
+    }
+}
+
+fn listener(text: &str) -> Result<Endpoint, String> {
+    match text.split_once("://") {
+        Some((service, address)) if service.eq_ignore_ascii_case("registry") => Endpoint::parse(address),
+        Some((service, _)) => Err(format!("`{service}` is not a service; expected registry://host:port")),
+        None => Err(format!("`{text}` names no service; expected registry://host:port")),
+    }
+}
+
+/// An empty value is an error: a secret that was not filled in must not switch authentication off.
+fn users(settings: &Settings) -> Result<Vec<HttpUser>, ConfigError> {
+    const KEY: &str = "milena.http.users";
+    let user = |(index, text): (usize, &str)| match text.trim().split_once(':') {
+        Some((name, password)) if !name.is_empty() && !password.is_empty() => {
+            Ok(HttpUser { name: name.to_owned(), password: password.to_owned() })
+        }
+        _ => Err(ConfigError::Invalid {
+            origin: settings.origin(KEY),
+            invalid: InvalidConfig::Conflict(format!("entry {} of {KEY} is not name:password", index + 1)),
+        }),
+    };
+    settings.get(KEY).into_iter().flat_map(|all| all.split(',')).enumerate().map(user).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn invalid_listeners_and_users_are_refused_without_showing_passwords() {
+        let refused = |key, value| HttpConfig::new(&Settings::of(&[(key, value)])).unwrap_err().to_string();
+        assert!(refused("http.listeners", "http://:8081").contains("`http` is not a service"));
+        assert!(refused("http.listeners", "registry://host").contains("is not host:port"));
+        assert!(refused("milena.http.users", "").contains("entry 1"));
+        let message = refused("milena.http.users", "ann:secret,secret");
+        assert!(message.contains("entry 2") && !message.contains("secret"), "{message}");
+    }
+}
