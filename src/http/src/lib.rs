@@ -1,1 +1,34 @@
-//! HTTP/1.1 on the streams of the runtime.
+//! HTTP/1.1 on the streams of the runtime, so that it also runs in the simulator. hyper does the framing.
+//! Messages are whole: a body is read to its end, within a limit, before it is handed on.
+//!
+//! - [`Server`] runs a [`Service`] and enforces limits, basic authentication and the rule on other sites.
+//! - [`Target`] decodes a path and query. Services route by matching on its segments.
+//! - [`HttpClient`] sends requests to one [`Url`].
+
+mod access;
+mod client;
+mod server;
+mod stream;
+mod target;
+#[cfg(test)]
+mod tests;
+mod url;
+
+pub use client::{HttpClient, HttpError};
+pub use hyper::{Method, StatusCode, header};
+pub use server::{Server, Service};
+pub use target::{Target, encode};
+pub use url::{InvalidUrl, Url};
+
+/// A request with its whole body.
+pub type Request = hyper::Request<bytes::Bytes>;
+/// A response with its whole body.
+pub type Response = hyper::Response<bytes::Bytes>;
+
+/// A response with a body of the media type `content_type`.
+pub fn response(status: StatusCode, content_type: &'static str, body: impl Into<bytes::Bytes>) -> Response {
+    let mut response = Response::new(body.into());
+    *response.status_mut() = status;
+    response.headers_mut().insert(header::CONTENT_TYPE, header::HeaderValue::from_static(content_type));
+    response
+}

@@ -1,0 +1,92 @@
+//! The client: one request on one connection, without redirects or retries.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use http_body_util::Full;
+use milena_runtime::{Runtime, select};
+
+use crate::server::read_body;
+use crate::stream::Stream;
+use crate::{Method, Response, Url, access, header};
+
+const RESPONSE_BYTES_MAX: usize = 256 * 1024 * 1024;
+
+/// Why a request got no response.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum HttpError {
+    /// The request was not sent: the URL and the reason.
+    #[error("cannot reach {0}: {1}")]
+    Unsent(String, String),
+    /// The request may have taken effect: the URL and the reason.
+    #[error("no valid response from {0}: {1}")]
+    Unanswered(String, String),
+}
+
+/// A client of one service.
+#[derive(Clone)]
+pub struct HttpClient {
+    runtime: Runtime,
+    url: Url,
+    timeout: Duration,
+}
+
+impl HttpClient {
+    /// A client of the service at `url`. `timeout` limits each request, with its connection setup.
+    pub fn new(runtime: &Runtime, url: Url, timeout: Duration) -> HttpClient {
+        HttpClient { runtime: runtime.clone(), url, timeout }
+    }
+
+    /// The address of the service.
+    pub fn url(&self) -> &Url {
+        &self.url
+    }
+
+    /// Sends a request for `target`, an encoded `/path?query`. `body` is a media type and the content. A
+    /// response with any status is `Ok`; its body has at most 256 MiB.
+    pub async fn send(
+        &self,
+        method: Method,
+        target: &str,
+        body: Option<(&str, Bytes)>,
+    ) -> Result<Response, HttpError> {
+        let Url { endpoint, prefix, user } = &self.url;
+        let unsent = |reason: String| HttpError::Unsent(self.url.to_string(), reason);
+        let unanswered = |reason: String| HttpError::Unanswered(self.url.to_string(), reason);
+        let mut head = hyper::Request::builder().method(method).uri(format!("{prefix}{target}"));
+        head = head.header(header::HOST, endpoint.to_string()).header(header::CONNECTION, "close");
+        if let Some(user) = user {
+            head = head.header(header::AUTHORIZATION, format!("Basic {}", access::token(user)));
+        }
+        let request = match body {
+            Some((media_type, bytes)) => head.header(header::CONTENT_TYPE, media_type).body(Full::new(bytes)),
+            None => head.body(Full::default()),
+        };
+        let request = request.map_err(|error| unsent(error.to_string()))?;
+        let call = async {
+            let connection = self.runtime.network.connect(&endpoint.host, endpoint.port).await;
+            let stream = Stream(connection.map_err(|error| unsent(error.to_string()))?);
+            exchange(stream, request).await.map_err(unanswered)
+        };
+        let answer = self.runtime.timeout(self.timeout, call).await;
+        answer.map_err(|_| unanswered(format!("timed out after {} ms", self.timeout.as_millis())))?
+    }
+}
+
+async fn exchange(stream: Stream, request: hyper::Request<Full<Bytes>>) -> Result<Response, String> {
+    let handshake = hyper::client::conn::http1::handshake(stream).await;
+    let (mut sender, connection) = handshake.map_err(|error| error.to_string())?;
+    let mut response = std::pin::pin!(async {
+        let (head, body) =
+            sender.send_request(request).await.map_err(|error| error.to_string())?.into_parts();
+        let body = read_body(body, RESPONSE_BYTES_MAX).await.map_err(|(_, reason)| reason)?;
+        Ok(Response::from_parts(head, body))
+    });
+    select! {
+        response = &mut response => return response,
+        // an error of the connection also reaches the response
+        _ = connection => {}
+    }
+    response.await
+}
