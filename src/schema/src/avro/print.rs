@@ -1,0 +1,171 @@
+//! Prints an Avro schema as Java's `Schema.toString` does.
+
+use std::collections::BTreeSet;
+
+use super::{Avro, Field, Kind, Type, TypeId, split_name};
+use crate::document::{Json, Object};
+use crate::error::{Result, deeper};
+
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Style {
+    /// Types of dependencies appear by name.
+    Stored,
+    /// Like `Stored`, with properties and aliases sorted.
+    Normalized,
+    /// Types of dependencies are written out.
+    Resolved,
+    /// Only the outermost named type is written out, without documentation.
+    Outline,
+}
+
+struct Printer<'a> {
+    avro: &'a Avro,
+    style: Style,
+    written: BTreeSet<TypeId>,
+}
+
+impl Avro {
+    pub fn print(&self, style: Style) -> Result<String> {
+        let text = Printer { avro: self, style, written: BTreeSet::new() }.any(self.root, "", 0)?.to_string();
+        // A definition moves to the first use of its name, which can be deeper than a stored schema may be.
+        Json::parse(&text).map(|_| text)
+    }
+
+    pub(super) fn outline(&self, id: TypeId) -> Result<String> {
+        Ok(Printer { avro: self, style: Style::Outline, written: BTreeSet::new() }.any(id, "", 0)?.identity())
+    }
+}
+
+impl Printer<'_> {
+    fn any(&mut self, id: TypeId, namespace: &str, depth: usize) -> Result<Json> {
+        let (of, depth) = (&self.avro.types[id], deeper(depth)?);
+        if !of.name.is_empty() {
+            let wanted = match self.style {
+                Style::Stored | Style::Normalized => !of.imported,
+                Style::Resolved => true,
+                Style::Outline => self.written.is_empty(),
+            };
+            return match wanted && self.written.insert(id) {
+                true => self.named(of, namespace, depth),
+                false => Ok(relative(&of.name, namespace).into()),
+            };
+        }
+        let mut object = Object::from_iter([("type", of.kind.name().into())]);
+        match &of.kind {
+            Kind::Union(branches) => {
+                return branches
+                    .iter()
+                    .map(|branch| self.any(*branch, namespace, depth))
+                    .collect::<Result<_>>()
+                    .map(Json::Array);
+            }
+            Kind::Array(items) => object.set("items", self.any(*items, namespace, depth)?),
+            Kind::Map(values) => object.set("values", self.any(*values, namespace, depth)?),
+            kind if of.properties.sorted_entries().len() == 0 => return Ok(kind.name().into()),
+            _ => {}
+        }
+        self.type_properties(of, &mut object);
+        Ok(Json::Object(object))
+    }
+
+    fn named(&mut self, of: &Type, outer: &str, depth: usize) -> Result<Json> {
+        let (namespace, name) = split_name(&of.name);
+        let normalized = self.style == Style::Normalized;
+        let error = matches!(of.kind, Kind::Record { error: true, .. }) && !normalized;
+        let mut object = Object::default();
+        object.set("type", if error { "error" } else { of.kind.name() });
+        object.set("name", name);
+        if namespace != outer {
+            object.set("namespace", namespace);
+        }
+        self.doc(of.doc.as_deref().filter(|doc| !(normalized && doc.is_empty())), &mut object);
+        match &of.kind {
+            Kind::Fixed(size) => object.set("size", Json::Number(size.to_string())),
+            Kind::Enum { symbols, default } => {
+                object.set("symbols", Json::Array(symbols.iter().cloned().map(Json::String).collect()));
+                if let Some(default) = default {
+                    object.set("default", default.as_str());
+                }
+            }
+            _ => {
+                let fields = of.fields().iter().map(|field| self.field(field, namespace, depth));
+                object.set("fields", Json::Array(fields.collect::<Result<_>>()?));
+            }
+        }
+        self.type_properties(of, &mut object);
+        self.aliases(&of.aliases, &mut object, |alias| match alias.contains('.') || namespace.is_empty() {
+            true => relative(alias, namespace).into(),
+            false => Json::String(format!(".{alias}")),
+        });
+        Ok(Json::Object(object))
+    }
+
+    fn field(&mut self, field: &Field, namespace: &str, depth: usize) -> Result<Json> {
+        let mut object = Object::default();
+        object.set("name", field.name.as_str());
+        object.set("type", self.any(field.of, namespace, depth)?);
+        self.doc(field.doc.as_deref(), &mut object);
+        match (&field.default, &self.avro.types[field.of].kind) {
+            (Some(Json::Number(digits)), Kind::Float | Kind::Double) if self.style == Style::Normalized => {
+                let number = digits.parse().ok().filter(|number: &f64| number.is_finite());
+                object.set(
+                    "default",
+                    Json::Number(number.map_or_else(|| digits.clone(), super::parse::java_double)),
+                );
+            }
+            (Some(default), _) => object.set("default", default.clone()),
+            (None, _) => {}
+        }
+        if let Some(order) = &field.order {
+            object.set("order", order.as_str());
+        }
+        self.aliases(&field.aliases, &mut object, |alias| alias.into());
+        self.properties(&field.properties, &mut object);
+        Ok(Json::Object(object))
+    }
+
+    fn doc(&self, doc: Option<&str>, object: &mut Object) {
+        if let Some(doc) = doc.filter(|_| self.style != Style::Outline) {
+            object.set("doc", doc);
+        }
+    }
+
+    fn aliases(&self, aliases: &[String], object: &mut Object, spell: impl Fn(&str) -> Json) {
+        let mut aliases: Vec<&str> = aliases.iter().map(String::as_str).collect();
+        if self.style == Style::Normalized {
+            aliases.sort_unstable();
+        }
+        if !aliases.is_empty() {
+            object.set("aliases", Json::Array(aliases.into_iter().map(spell).collect()));
+        }
+    }
+
+    fn type_properties(&self, of: &Type, object: &mut Object) {
+        let first: &[&str] = match of.decimal() {
+            _ if self.style != Style::Normalized => &[],
+            Some((_, 0)) => &["logicalType", "precision"],
+            Some(_) => &["logicalType", "precision", "scale"],
+            None => &["logicalType"],
+        };
+        // This fixes their positions; the values follow.
+        first.iter().filter(|key| of.properties.has(key)).for_each(|key| object.set(key, Json::Null));
+        self.properties(&of.properties, object);
+    }
+
+    fn properties(&self, properties: &Object, object: &mut Object) {
+        match self.style {
+            Style::Normalized => {
+                properties.sorted_entries().for_each(|(key, value)| object.set(key, value.sorted()))
+            }
+            _ => properties.entries().for_each(|(key, value)| object.set(key, value.clone())),
+        }
+    }
+}
+
+/// The shortest spelling of a name inside `namespace`.
+fn relative<'a>(full: &'a str, namespace: &str) -> &'a str {
+    let (own, name) = split_name(full);
+    let keyword = Kind::primitive(name).is_some()
+        || ["record", "enum", "array", "map", "union", "fixed"].contains(&name);
+    if own == namespace && !keyword { name } else { full }
+}

@@ -1,0 +1,42 @@
+//! How a record names its schema.
+
+use std::fmt;
+
+/// The schema of a record, as written before its data or in the header `__key_schema_id` or `__value_schema_id`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum SchemaId {
+    /// Magic byte 0 and four bytes.
+    Id(i32),
+    /// Magic byte 1 and sixteen bytes.
+    Guid([u8; 16]),
+}
+
+impl SchemaId {
+    /// The id that `bytes` start with, and the bytes after it.
+    pub fn split(bytes: &[u8]) -> Option<(SchemaId, &[u8])> {
+        match bytes.split_first()? {
+            (0, rest) => {
+                rest.split_first_chunk().map(|(id, rest)| (SchemaId::Id(i32::from_be_bytes(*id)), rest))
+            }
+            (1, rest) => rest.split_first_chunk().map(|(guid, rest)| (SchemaId::Guid(*guid), rest)),
+            _ => None,
+        }
+    }
+
+    /// The magic byte, the id, and then `payload`.
+    pub fn frame(self, payload: &[u8]) -> Vec<u8> {
+        match self {
+            SchemaId::Id(id) => [&[0][..], &id.to_be_bytes(), payload].concat(),
+            SchemaId::Guid(guid) => [&[1][..], &guid, payload].concat(),
+        }
+    }
+}
+
+impl fmt::Display for SchemaId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            SchemaId::Id(id) => write!(f, "{id}"),
+            SchemaId::Guid(guid) => write!(f, "{}", apache_avro::Uuid::from_bytes(*guid)),
+        }
+    }
+}

@@ -1,0 +1,165 @@
+//! Checks a value against a JSON Schema.
+
+use std::collections::BTreeSet;
+
+use super::{Combinator, Items, JsonSchema, Node, NodeId, Pattern, Properties, Rest, Shape, is_multiple};
+use crate::MAX_DEPTH;
+use crate::document::{Json, Object};
+use crate::error::{Error, Result, excerpt, refuse};
+
+struct Validator<'a> {
+    schema: &'a JsonSchema,
+    depth: usize,
+    /// Nested alternatives multiply the work. At 0, the check has failed whatever `not` makes of it.
+    steps_left: usize,
+}
+
+impl JsonSchema {
+    pub fn check(&self, text: &str) -> Result<()> {
+        let steps = 1_000_000 + 100 * text.len();
+        let mut validator = Validator { schema: self, depth: 0, steps_left: steps };
+        let verdict = validator.check(0, &Json::parse(text)?);
+        if validator.steps_left == 0 {
+            refuse!("checking the value exceeds the limit of {MAX_DEPTH} levels or {steps} steps");
+        }
+        verdict.map_err(|error| error.within("#"))
+    }
+}
+
+impl Pattern {
+    fn matches(&self, text: &str) -> Option<bool> {
+        self.compiled.get_or_init(|| self.compile()).as_ref().map(|regex| regex.is_match(text))
+    }
+}
+
+fn ensure(holds: bool, keyword: &str) -> Result<()> {
+    if holds { Ok(()) } else { Err(Error::new(format!("the value violates `{keyword}`"))) }
+}
+
+impl Validator<'_> {
+    fn check(&mut self, id: NodeId, value: &Json) -> Result<()> {
+        self.steps_left = if self.depth < MAX_DEPTH { self.steps_left.saturating_sub(1) } else { 0 };
+        if self.steps_left == 0 {
+            refuse!("the check was stopped");
+        }
+        self.depth += 1;
+        let verdict = self.node(self.schema.node(id), value);
+        self.depth -= 1;
+        verdict
+    }
+
+    fn node(&mut self, node: &Node, value: &Json) -> Result<()> {
+        match (&node.shape, value) {
+            (Shape::Nothing, _) => refuse!("the schema allows no value here"),
+            (Shape::Null, Json::Null) | (Shape::Boolean, Json::Bool(_)) => Ok(()),
+            (Shape::Const(expected), _) => ensure(*expected == value.identity(), "const"),
+            (Shape::Enum(expected), _) => ensure(expected.contains(&value.identity()), "enum"),
+            (Shape::Not(inner), _) => ensure(self.check(*inner, value).is_err(), "not"),
+            (Shape::Combined(Combinator::All, parts), _) => {
+                parts.iter().try_for_each(|part| self.check(*part, value))
+            }
+            (Shape::Combined(combinator, branches), _) => {
+                let enough = if *combinator == Combinator::One { 2 } else { 1 };
+                match branches
+                    .iter()
+                    .filter(|branch| self.check(**branch, value).is_ok())
+                    .take(enough)
+                    .count()
+                {
+                    0 => refuse!("the value fits none of the alternatives"),
+                    fitting => ensure(fitting == 1, "oneOf"),
+                }
+            }
+            (Shape::Conditional([Some(condition), then, otherwise]), _) => {
+                let branch = if self.check(*condition, value).is_ok() { then } else { otherwise };
+                branch.map_or(Ok(()), |branch| self.check(branch, value))
+            }
+            (Shape::String(pattern), Json::String(text)) => {
+                ensure(pattern.as_ref().and_then(|pattern| pattern.matches(text)) != Some(false), "pattern")?;
+                bounds(node, text.chars().count() as f64)
+            }
+            (Shape::Number { integer, multiple_of }, Json::Number(digits)) => {
+                let number: f64 = digits.parse().map_err(Error::new)?;
+                ensure(!integer || number.fract() == 0.0, "type: integer")?;
+                ensure(multiple_of.is_none_or(|step| is_multiple(number, step)), "multipleOf")?;
+                bounds(node, number)
+            }
+            (Shape::Object(properties), Json::Object(object)) => {
+                bounds(node, object.sorted_entries().len() as f64)?;
+                self.object(properties, object, value)
+            }
+            (Shape::Array(items), Json::Array(values)) => self.array(node, items, values),
+            (shape, _) if node.typed => refuse!("the schema expects {}", shape.describe()),
+            _ => Ok(()),
+        }
+    }
+
+    fn object(&mut self, properties: &Properties, object: &Object, whole: &Json) -> Result<()> {
+        let dependent = properties.dependent_required.iter().filter(|(name, _)| object.has(name));
+        let mut required = properties.required.iter().chain(dependent.flat_map(|(_, names)| names));
+        if let Some(name) = required.find(|name| !object.has(name)) {
+            refuse!("the required property `{}` is missing", excerpt(name));
+        }
+        for (name, value) in object.sorted_entries() {
+            self.property(properties, name, value).map_err(|error| error.within(name))?;
+            properties.dependent_schemas.get(name).map_or(Ok(()), |id| self.check(*id, whole))?;
+        }
+        Ok(())
+    }
+
+    fn property(&mut self, properties: &Properties, name: &str, value: &Json) -> Result<()> {
+        properties.names.map_or(Ok(()), |id| self.check(id, &name.into()))?;
+        let mut declared = properties.named.get(name).map(|id| self.check(*id, value)).transpose()?.is_some();
+        for (pattern, id) in &properties.patterns {
+            let matches = pattern.matches(name);
+            declared |= matches != Some(false);
+            if matches == Some(true) {
+                self.check(*id, value)?;
+            }
+        }
+        if declared { Ok(()) } else { self.rest(properties.additional, value) }
+    }
+
+    fn rest(&mut self, rest: Rest, value: &Json) -> Result<()> {
+        match rest {
+            Rest::Open => Ok(()),
+            Rest::Closed => refuse!("the schema allows no additional content"),
+            Rest::Matching(id) => self.check(id, value),
+        }
+    }
+
+    fn array(&mut self, node: &Node, items: &Items, values: &[Json]) -> Result<()> {
+        bounds(node, values.len() as f64)?;
+        let beyond = if items.positions.is_empty() {
+            items.every.map_or(Rest::Open, Rest::Matching)
+        } else {
+            items.additional
+        };
+        for (index, value) in values.iter().enumerate() {
+            let rule = items.positions.get(index).copied().map_or(beyond, Rest::Matching);
+            self.rest(rule, value).map_err(|error| error.within(index))?;
+        }
+        if let Some(id) = items.contains {
+            let count = values.iter().filter(|value| self.check(id, value).is_ok()).count() as f64;
+            let allowed =
+                node.bound("minContains").unwrap_or(1.0)..=node.bound("maxContains").unwrap_or(f64::MAX);
+            ensure(allowed.contains(&count), "contains")?;
+        }
+        let mut seen = BTreeSet::new();
+        ensure(!items.unique || values.iter().all(|value| seen.insert(value.identity())), "uniqueItems")
+    }
+}
+
+fn bounds(node: &Node, measure: f64) -> Result<()> {
+    for (bound, limit) in node.bounds.iter().filter(|(bound, _)| !bound.keyword.ends_with("Contains")) {
+        let outside = if measure == *limit {
+            bound.keyword.starts_with("exclusive")
+        } else {
+            (measure > *limit) == bound.upper
+        };
+        if outside {
+            refuse!("the value violates `{}: {limit}`", bound.keyword);
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,104 @@
+//! Turns a Protobuf record into JSON.
+
+use std::io;
+
+use prost_reflect::prost::encoding::decode_varint;
+use prost_reflect::{DynamicMessage, Kind, MessageDescriptor, SerializeOptions};
+
+use super::Protobuf;
+use crate::MAX_DECODED_BYTES;
+use crate::document::Json;
+use crate::error::{Error, Result, deeper, refuse};
+
+impl Protobuf {
+    pub fn decode(&self, mut payload: &[u8]) -> Result<String> {
+        let of = self.message(&mut payload)?;
+        let message = DynamicMessage::decode(of.clone(), payload).map_err(Error::new)?;
+        let options = SerializeOptions::new()
+            .use_proto_field_name(true)
+            .stringify_64_bit_integers(false)
+            .skip_default_fields(false);
+        let mut serializer = serde_json::Serializer::with_formatter(Output(Vec::new()), Nesting(0));
+        message.serialize_with_options(&mut serializer, &options).map_err(Error::new)?;
+        let json = Json::parse(&String::from_utf8_lossy(&serializer.into_inner().0))?;
+        Ok(sort_maps(&json, &Kind::Message(of)).to_string())
+    }
+
+    /// Reads the indexes that lead to the record's message. An empty list stands for the first message.
+    fn message(&self, payload: &mut &[u8]) -> Result<MessageDescriptor> {
+        let mut number = || match decode_varint(payload) {
+            Ok(zigzag) if zigzag % 2 == 0 => usize::try_from(zigzag / 2).map_err(Error::new),
+            _ => refuse!("the record does not start with message indexes"),
+        };
+        let missing = || Error::new("the record's message indexes name no message of the schema");
+        let count = number()?;
+        let mut message =
+            self.file.messages().nth(if count == 0 { 0 } else { number()? }).ok_or_else(missing)?;
+        for _ in 1..count {
+            // Serialisers count the messages that the text declares, which `map<…>` does not.
+            let declared = |nested: &MessageDescriptor| !self.is_implied(nested);
+            let nested = message.child_messages().filter(declared).nth(number()?).ok_or_else(missing)?;
+            message = nested;
+        }
+        Ok(message)
+    }
+
+    fn is_implied(&self, message: &MessageDescriptor) -> bool {
+        let mut indexes = message.path().iter().skip(1).step_by(2).map(|index| *index as usize);
+        let outermost = indexes.next().and_then(|index| self.written.message_type.get(index));
+        let written =
+            outermost.and_then(|outer| indexes.try_fold(outer, |outer, index| outer.nested_type.get(index)));
+        written.and_then(|written| written.options.as_ref()).is_some_and(|options| options.map_entry())
+    }
+}
+
+/// `prost-reflect` writes maps in hash order.
+fn sort_maps(json: &Json, kind: &Kind) -> Json {
+    match (json, kind) {
+        (Json::Array(items), _) => Json::Array(items.iter().map(|item| sort_maps(item, kind)).collect()),
+        (Json::Object(map), Kind::Message(of)) if of.is_map_entry() => {
+            let kind = of.map_entry_value_field().kind();
+            Json::Object(map.sorted_entries().map(|(key, value)| (key, sort_maps(value, &kind))).collect())
+        }
+        (Json::Object(fields), Kind::Message(of)) if of.package_name() != "google.protobuf" => {
+            let kind = |name| of.get_field_by_name(name).map_or(Kind::Bytes, |field| field.kind());
+            Json::Object(
+                fields.entries().map(|(name, value)| (name, sort_maps(value, &kind(name)))).collect(),
+            )
+        }
+        _ => json.sorted(),
+    }
+}
+
+/// Limits the depth: each `Any` is decoded anew, so the decoder's own limit does not hold.
+struct Nesting(usize);
+
+impl serde_json::ser::Formatter for Nesting {
+    fn begin_object<W: ?Sized + io::Write>(&mut self, writer: &mut W) -> io::Result<()> {
+        self.0 = deeper(self.0).map_err(io::Error::other)?;
+        writer.write_all(b"{")
+    }
+
+    fn end_object<W: ?Sized + io::Write>(&mut self, writer: &mut W) -> io::Result<()> {
+        self.0 -= 1;
+        writer.write_all(b"}")
+    }
+}
+
+/// Limits the size.
+struct Output(Vec<u8>);
+
+impl io::Write for Output {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.0.len() + bytes.len() > MAX_DECODED_BYTES {
+            return Err(io::Error::other(format!(
+                "the decoded record exceeds the limit of {MAX_DECODED_BYTES} bytes"
+            )));
+        }
+        self.0.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}

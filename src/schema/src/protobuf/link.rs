@@ -1,0 +1,171 @@
+//! Parses a Protobuf file and resolves it against its imports.
+//!
+//! A client's descriptor is printed and parsed again. So it gets the same checks as source text, and what is stored
+//! can be read back.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Debug;
+
+use base64::prelude::{BASE64_STANDARD_NO_PAD, Engine};
+use prost_reflect::DescriptorPool;
+use prost_reflect::prost::Message;
+use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
+use prost_reflect::prost_types::{DescriptorProto, FileDescriptorProto};
+use protox::file::{File, FileResolver, GoogleFileResolver};
+
+use super::print::{self, Style};
+use super::{Protobuf, builtin, descriptor};
+use crate::Dependency;
+use crate::error::{Error, Result, check_name_length, deeper, excerpt, refuse};
+
+/// The name of the main file in the descriptors that Confluent returns.
+const MAIN: &str = "default";
+const META: &str = "confluent/meta.proto";
+
+struct Linker<'a> {
+    sources: BTreeMap<&'a str, &'a str>,
+    pool: DescriptorPool,
+    /// The files that wait for an import.
+    open: Vec<String>,
+}
+
+impl Protobuf {
+    /// The schema and its stored text.
+    pub fn parse(text: &str, dependencies: &[Dependency]) -> Result<(Protobuf, String)> {
+        let sources = dependencies.iter().map(|each| (each.name.as_str(), each.text.as_str())).collect();
+        Linker { sources, pool: DescriptorPool::new(), open: vec![MAIN.into()] }.file(MAIN, text)
+    }
+}
+
+impl Linker<'_> {
+    fn import(&mut self, name: &str) -> Result<()> {
+        if self.open.iter().any(|open| open == name) {
+            refuse!("the imports of `{name}` form a cycle");
+        }
+        if self.pool.get_file_by_name(name).is_some() {
+            return Ok(());
+        }
+        deeper(self.open.len())?;
+        if let Ok(file) = GoogleFileResolver::new().open_file(name) {
+            file.file_descriptor_proto().dependency.iter().try_for_each(|name| self.import(name))?;
+            return self.pool.add_file_descriptor_proto(file.into()).map_err(Error::new);
+        }
+        let Some(text) =
+            self.sources.get(name).map(|text| text.to_string()).or_else(|| builtin::source(name))
+        else {
+            refuse!("the import `{}` is neither built in nor among the references", excerpt(name));
+        };
+        self.open.push(name.into());
+        self.file(name, &text).map_err(|error| error.within(name))?;
+        self.open.pop();
+        Ok(())
+    }
+
+    fn file(&mut self, name: &str, text: &str) -> Result<(Protobuf, String)> {
+        let bytes = BASE64_STANDARD_NO_PAD.decode(text.trim().trim_end_matches('=')).ok();
+        let Some((sent, bytes)) =
+            bytes.and_then(|bytes| Some((FileDescriptorProto::decode(&*bytes).ok()?, bytes)))
+        else {
+            return self.source(name, text);
+        };
+        sent.dependency.iter().try_for_each(|name| self.import(name))?;
+        let source =
+            |pool: &_| print::file(&descriptor::printable(&bytes, pool, Style::Stored)?, Style::Stored);
+        let mut text = source(&self.pool)?;
+        if text.contains("extend ") {
+            // Options that the file itself declares can be read only after it was resolved once.
+            let before = self.pool.clone();
+            self.source(name, &text)?;
+            text = source(&std::mem::replace(&mut self.pool, before))?;
+        }
+        self.source(name, &text)
+    }
+
+    fn source(&mut self, name: &str, text: &str) -> Result<(Protobuf, String)> {
+        let written: FileDescriptorProto =
+            File::from_source(name, text).map_err(|error| located(name, error))?.into();
+        check_name_length(written.package())?;
+        written.message_type.iter().try_for_each(|message| check_message(written.package(), message))?;
+        // Printing also checks the nesting of options, for which `prost-reflect` has no limit.
+        let stored = print::file(&written, Style::Stored)?;
+        let mut complete = written.clone();
+        if stored.contains("(confluent.")
+            && name != META
+            && !written.dependency.iter().any(|import| import == META)
+        {
+            complete.dependency.push(META.into());
+        }
+        complete.dependency.iter().try_for_each(|name| self.import(name))?;
+        drop_repeated_imports(&mut complete);
+        // Confluent keeps options that it cannot resolve, and existing registries hold such schemas.
+        let options_dropped = self.pool.add_file_descriptor_proto(complete.clone()).is_err();
+        if options_dropped {
+            let plain = descriptor::without_custom_options(&complete)?;
+            self.pool.add_file_descriptor_proto(plain).map_err(|error| located(name, error))?;
+        }
+        let Some(file) = self.pool.get_file_by_name(name) else {
+            refuse!("`{name}` is not a valid file name")
+        };
+        let name = file.messages().next().map(|message| message.full_name().to_owned());
+        Ok((Protobuf { file, written, options_dropped, name }, stored))
+    }
+}
+
+/// Clients refuse a descriptor that imports a file twice.
+fn drop_repeated_imports(file: &mut FileDescriptorProto) {
+    let public: BTreeSet<_> = file
+        .public_dependency
+        .iter()
+        .filter_map(|index| file.dependency.get(*index as usize).cloned())
+        .collect();
+    let mut seen = BTreeSet::new();
+    file.dependency.retain(|name| seen.insert(name.clone()));
+    file.public_dependency = (0..)
+        .zip(&file.dependency)
+        .filter(|(_, name)| public.contains(*name))
+        .map(|(index, _)| index)
+        .collect();
+    file.weak_dependency.clear();
+}
+
+/// Both libraries give the position only in their debug format, as `file:line:column: message`.
+fn located(name: &str, error: impl Debug) -> Error {
+    let text = format!("{error:?}");
+    let text = text.strip_prefix(&format!("{name}:")).unwrap_or(&text);
+    match text.splitn(3, ':').collect::<Vec<_>>()[..] {
+        _ if text.contains("found 'edition") || text.contains("'editions'") => {
+            Error::new("Protobuf editions are not supported; use the syntax proto2 or proto3")
+        }
+        [line, column, message] if line.parse::<u32>().is_ok() => {
+            Error::new(format!("line {line}, column {column}:{message}"))
+        }
+        _ => Error::new(text.trim()),
+    }
+}
+
+/// Refuses what `prost-reflect` takes for granted, and would panic on.
+fn check_message(scope: &str, message: &DescriptorProto) -> Result<()> {
+    let name = format!("{scope}.{}", message.name());
+    let name = name.trim_start_matches('.');
+    check_name_length(name)?;
+    if scope == "google.protobuf" && name.ends_with("Options") {
+        refuse!("`{name}` is built in; import google/protobuf/descriptor.proto");
+    }
+    let mut options = message.options.iter().flat_map(|options| &options.uninterpreted_option);
+    if options.any(|option| {
+        option.name.iter().any(|part| part.name_part == "map_entry") && option.identifier_value() != "false"
+    }) {
+        let field = |number| {
+            message.field.iter().find(|field| field.number() == number && field.label() == Label::Optional)
+        };
+        let key = field(1).filter(|key| {
+            key.type_name.is_none() && !matches!(key.r#type(), Type::Float | Type::Double | Type::Bytes)
+        });
+        if message.field.len() != 2 || key.is_none() || field(2).is_none() {
+            refuse!(
+                "the map entry `{name}` needs an integer, bool or string key as field 1 and a value as field 2"
+            );
+        }
+    }
+    message.nested_type.iter().try_for_each(|nested| check_message(name, nested))
+}
