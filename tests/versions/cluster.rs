@@ -29,7 +29,7 @@ use milena_wire::messages::unregister_controller_request::UnregisterControllerRe
 use milena_wire::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
 use milena_wire::{ApiKey, Str};
 
-use super::{TIMEOUT_MS, TOPIC, admin, create, groups, produce, with_connection};
+use super::{TIMEOUT_MS, TOPIC, admin, create, groups, produce, transactions, with_connection};
 
 /// These APIs are tested at every version in other files.
 const ELSEWHERE: [ApiKey; 11] = [
@@ -57,7 +57,7 @@ fn every_version_of_all_other_advertised_apis() {
             .copied()
             .filter(|key| advertised.api_keys.iter().any(|api| api.api_key == key.code()))
             .collect();
-        let elsewhere = [&ELSEWHERE[..], &groups::ASKED].concat();
+        let elsewhere = [&ELSEWHERE[..], &groups::ASKED, &transactions::ASKED].concat();
         assert!(elsewhere.iter().chain(&admin::ASKED).all(|key| advertised.contains(key)));
         for key in advertised.into_iter().filter(|key| !elsewhere.contains(key)) {
             for version in key.versions() {

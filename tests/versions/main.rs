@@ -10,6 +10,7 @@ mod sessions;
 #[path = "../support/mod.rs"]
 mod support;
 mod topics;
+mod transactions;
 
 use std::time::Instant;
 

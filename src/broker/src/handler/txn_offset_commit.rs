@@ -111,8 +111,14 @@ async fn ask(
     let transaction = Transaction { producer_id, producer_epoch: epoch };
     let request = GroupRequest::TransactionalCommit { transaction, request: commit };
     // the marker of the transaction is sent to the coordinator under the same lock
-    let sent = partition.with_verified(&verification, &batch, || coordinator.call(request))?;
-    sent.await
+    match partition.with_verified(&verification, &batch, || coordinator.call(request)) {
+        Ok(sent) => sent.await,
+        // the marker that came first has raised the epoch
+        Err(ErrorCode::InvalidTxnState) if version >= ADDS_PARTITION_SINCE => {
+            Err(ErrorCode::InvalidProducerEpoch)
+        }
+        Err(code) => Err(code),
+    }
 }
 
 /// The code for the client. It retries `COORDINATOR_LOAD_IN_PROGRESS` without looking for another coordinator.

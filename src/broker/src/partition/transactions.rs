@@ -57,6 +57,10 @@ impl Partition {
     ) -> Result<(), Refused> {
         let transactional = batches.iter().filter_map(|batch| TransactionalBatch::of(&batch.header));
         for batch in transactional.filter(|batch| !is_open(log, batch)) {
+            if is_fenced(log, &batch) {
+                // producers recover from this error, but not from INVALID_TXN_STATE
+                return Err(ErrorCode::InvalidProducerEpoch.into());
+            }
             self.verifications.with_now(|all| all.check(verification, &batch, leader_epoch)).map_err(
                 |code| match code {
                     ErrorCode::InvalidTxnState => {
@@ -80,7 +84,7 @@ impl Partition {
         let writer = self.writer.lock().await;
         let log = writer.as_ref().ok_or(ErrorCode::NotLeaderOrFollower)?;
         let leader_epoch = self.state.with(|state| state.replica.check_append(Acks::None)).await?;
-        if log.producers().get(batch.producer_id).is_some_and(|known| known.epoch() > batch.epoch) {
+        if is_fenced(log, batch) {
             return Err(ErrorCode::InvalidProducerEpoch);
         }
         let now = self.runtime.clock.now();
@@ -119,7 +123,7 @@ impl Partition {
             return Ok(Err(AckWait { acks: Acks::All, leader_epoch, required: log.log_end_offset() }));
         }
         Ok(Ok(self.verifications.with_now(|all| {
-            all.end(new.producer_id);
+            all.end_by_marker(&with_epoch_rule(log, new));
             send()
         })))
     }
@@ -134,13 +138,14 @@ impl Partition {
             sometimes!("a marker was sent again");
             if !new.raises_epoch {
                 // the marker may belong to a later transaction without batches here
-                self.verifications.with_now(|all| all.end(new.producer_id));
+                self.verifications.with_now(|all| all.end_by_marker(new));
             }
             return Ok(AckWait { acks: Acks::All, leader_epoch, required: log.log_end_offset() });
         }
+        let ended = with_epoch_rule(log, new);
         let batch = marker_batch(new, self.runtime.clock.wall());
         let appended = self.append_to(log, vec![batch], Acks::All, Origin::Coordinator, leader_epoch).await?;
-        self.verifications.with_now(|all| all.end(new.producer_id));
+        self.verifications.with_now(|all| all.end_by_marker(&ended));
         Ok(appended.wait)
     }
 }
@@ -149,6 +154,20 @@ impl Partition {
 fn is_open(log: &Log, batch: &TransactionalBatch) -> bool {
     let producer = log.producers().get(batch.producer_id);
     producer.is_some_and(|known| known.epoch() == batch.epoch && known.transaction_start().is_some())
+}
+
+/// Whether the log has a newer epoch of the batch's producer.
+fn is_fenced(log: &Log, batch: &TransactionalBatch) -> bool {
+    log.producers().get(batch.producer_id).is_some_and(|known| known.epoch() > batch.epoch)
+}
+
+/// WriteTxnMarkers before version 2 does not say whether a marker raises the epoch. An open transaction shows it.
+fn with_epoch_rule(log: &Log, new: &NewMarker) -> NewMarker {
+    let open = log.producers().get(new.producer_id).filter(|known| known.transaction_start().is_some());
+    NewMarker {
+        raises_epoch: new.raises_epoch || open.is_some_and(|known| known.epoch() < new.epoch),
+        ..*new
+    }
 }
 
 fn marker_batch(new: &NewMarker, now: Timestamp) -> Batch {

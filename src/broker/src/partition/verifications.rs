@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use milena_log::producers::NewMarker;
 use milena_types::{ErrorCode, Instant, LeaderEpoch, ProducerEpoch, ProducerId, Sequence};
 
 /// How long a verification is kept after the last batch of its producer. It takes a few requests, each with a timeout.
@@ -138,7 +139,17 @@ impl Verifications {
         }
     }
 
-    /// Ends the verification of a producer: its transaction is open in the partition, or a marker was written.
+    /// Ends the verification of the transaction that a marker ends. If that raises the epoch, a verification in the
+    /// marker's epoch belongs to the next transaction, which a producer begins without waiting for markers.
+    pub(crate) fn end_by_marker(&mut self, new: &NewMarker) {
+        let is_later =
+            |pending: &Pending| pending.epoch > new.epoch || (pending.epoch == new.epoch && new.raises_epoch);
+        if !self.pending.get(&new.producer_id).is_some_and(is_later) {
+            self.end(new.producer_id);
+        }
+    }
+
+    /// Ends the verification of a producer, whose transaction is now open in the partition.
     pub(crate) fn end(&mut self, producer_id: ProducerId) {
         self.pending.remove(&producer_id);
     }
@@ -173,6 +184,21 @@ mod tests {
         assert_eq!(all.check(Some(&late), &first, EPOCH), Ok(()));
         assert_eq!(all.check(Some(&late), &first, LeaderEpoch(6)), Err(ErrorCode::NotLeaderOrFollower));
         assert_eq!(all.check(Some(&late), &batch(2, 0, 0), EPOCH), Err(ErrorCode::InvalidTxnState));
+    }
+
+    #[test]
+    fn a_marker_keeps_the_verification_of_the_next_transaction() {
+        for (epoch, raises_epoch, is_kept) in
+            [(4, true, true), (3, false, true), (4, false, false), (5, true, false)]
+        {
+            let (mut all, first) = (Verifications::default(), batch(1, 4, 0));
+            let verification = all.begin(&first, EPOCH, NOW).unwrap();
+            let marker = milena_batch::EndMarker { committed: true, coordinator_epoch: 0 };
+            let new =
+                NewMarker { producer_id: ProducerId(1), epoch: ProducerEpoch(epoch), marker, raises_epoch };
+            all.end_by_marker(&new);
+            assert_eq!(all.check(Some(&verification), &first, EPOCH).is_ok(), is_kept, "{new:?}");
+        }
     }
 
     #[test]
