@@ -194,8 +194,7 @@ class ApacheKafka:
 
     def __init__(self, directory, heap="512m"):
         self.directory = os.path.join(directory, "kafka")
-        # below 32768, where the ports for outgoing connections begin on Linux
-        base = 20_000 + os.getpid() % 12_000
+        base = free_ports(1)[0]
         self.ports = {node: base + 10 * (node - 1) for node in (1, 2, 3)}
         self.kafka("up", "--nodes", "3", "--base-port", str(base), "--heap", heap, "--prop", "min.insync.replicas=2")
 

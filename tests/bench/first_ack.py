@@ -291,10 +291,11 @@ def cpu_seconds(pid):
 
 
 def free_ports(count):
-    """Free ports below the range for outgoing connections, which could otherwise use them first."""
+    """Free ports below the range for outgoing connections, which could otherwise use them first. TEST_PORTS=LOW-HIGH sets the range."""
+    low, high = map(int, os.environ.get("TEST_PORTS", "10000-32000").split("-"))
     ports = []
     while len(ports) < count:
-        port = random.randrange(10_000, 32_000)
+        port = random.randrange(low, high)
         try:
             socket.create_server(("127.0.0.1", port)).close()
         except OSError:

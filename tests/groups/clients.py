@@ -1,5 +1,7 @@
 """The client libraries of the journeys, each from its makers' package. They are installed into target/groups."""
 
+import functools
+import json
 import os
 import subprocess
 
@@ -53,10 +55,10 @@ def librdkafka():
     return once(package(name), lambda folder: run("python3", "-m", "pip", "install", "--quiet", "--target", folder, wanted))
 
 
-def java(source, level="warn"):
+def java(source, level="warn", streams=False):
     """The command of a Java program that uses Apache Kafka's jars. Log lines go to standard error."""
     name = os.path.basename(source).removesuffix(".java")
-    jars = os.path.join(run(os.path.join(ROOT, "tests/peer-kafka/fetch")), "*")
+    jars = os.path.join(run(os.path.join(ROOT, "tests/peer-kafka/fetch"), *["extras"] * streams), "*")
     classes = os.path.join(TARGET, "java")
     newest(source, os.path.join(classes, f"{name}.class"), lambda: run("javac", "-cp", jars, "-d", classes, source))
     log = os.path.join(ROOT, "tests/peer-kafka/log4j2-tools.properties")
@@ -80,7 +82,8 @@ def kafkajs_member():
     return ["node", os.path.join(MEMBERS, "member.js")], settings
 
 
-def franz_go_member():
+def franz_go(source):
+    """The command of a Go program that uses franz-go."""
     name = "github.com/twmb/franz-go"
 
     def install(folder):
@@ -88,14 +91,32 @@ def franz_go_member():
         run("go", "get", f"{name}@{VERSIONS[name]}", cwd=folder)
 
     folder = once(package(name), install)
-    source = os.path.join(MEMBERS, "member.go")
-    built = os.path.join(folder, "member")
+    file = os.path.basename(source)
+    built = os.path.join(folder, file.removesuffix(".go"))
 
     def build():
         run("cp", source, folder)
-        run("go", "build", "-mod=mod", "-o", built, ".", cwd=folder)
+        run("go", "build", "-mod=mod", "-o", built, file, cwd=folder)
 
-    return [newest(source, built, build)], {}
+    return [newest(source, built, build)]
+
+
+def franz_go_member():
+    return franz_go(os.path.join(MEMBERS, "member.go")), {}
+
+
+@functools.cache
+def rust(kind, name):
+    """The command of an example or bench of the milena package. A variable with its name in capitals names one that is built already."""
+    if name.upper() in os.environ:
+        return [os.environ[name.upper()]]
+    printed = run("cargo", "build", "--release", "-p", "milena", f"--{kind}", name, "--message-format=json-render-diagnostics", cwd=ROOT)
+    messages = map(json.loads, printed.splitlines())
+    return [message["executable"] for message in messages if message.get("executable") and message["target"]["name"] == name]
+
+
+def milena_member():
+    return rust("example", "group_member"), {}
 
 
 FAMILIES = {
@@ -103,4 +124,5 @@ FAMILIES = {
     "librdkafka": librdkafka_member,
     "kafkajs": kafkajs_member,
     "franz-go": franz_go_member,
+    "milena": milena_member,
 }

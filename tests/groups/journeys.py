@@ -3,7 +3,7 @@
 
     tests/groups/journeys.py SERVER [FAMILY...] [--nodes 3]
 
-SERVER is a milena binary, `kafka`, or the address of a running server. A family is java, librdkafka, kafkajs or franz-go; a+b+c is a
+SERVER is a milena binary, `kafka`, or the address of a running server. A family is java, librdkafka, kafkajs, franz-go or milena; a+b+c is a
 group with a member of each. Without any, all of them run, and a mixed group. Numbered records are written to 6 partitions all the time. Three members process them and commit afterwards. One member is
 killed while it processes a record, one leaves and comes back, and another one is killed. With --nodes 3, the broker that
 coordinates the group is killed too, twice. history.py has the rules. Needs Java, Maven, pip, npm and Go for the clients.
@@ -27,7 +27,7 @@ PARTITIONS = 6
 RECORDS_A_SECOND = 120
 # without progress for this long, a group is stuck; a killed member's session ends after 6 s
 PATIENCE_SECONDS = 120
-MIXED = "java+librdkafka+franz-go"
+MIXED = "java+librdkafka+milena"
 
 
 class Fault(Exception):

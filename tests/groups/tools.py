@@ -23,6 +23,7 @@ PEER_KAFKA = os.path.join(clients.ROOT, "tests/peer-kafka/kafka")
 TOOLS = {
     "consumer-groups": "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
     "groups": "org.apache.kafka.tools.GroupsCommand",
+    "transactions": "org.apache.kafka.tools.TransactionsCommand",
 }
 PATIENCE_SECONDS = 300
 MASKS = [
@@ -75,7 +76,7 @@ class Operator:
     def start(self, tool, arguments, output):
         """Starts a tool as a process."""
         command = [PEER_KAFKA, "tool", f"kafka-{tool}", "--bootstrap-server", self.address, *arguments.split()]
-        environment = {**os.environ, "TOOL_LOG": "error", "TOOL_HEAP": "128m"}
+        environment = {**os.environ, "TOOL_LOG": "error", "TOOL_HEAP": "128m", "JAVA_TOOL_OPTIONS": "-XX:TieredStopAtLevel=1"}
         return subprocess.Popen(command, env=environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
 
     def read(self, tool, arguments):
@@ -205,33 +206,33 @@ def deletions(operator):
     )
 
 
-def administer(name, address):
+def administer(name, address, parts):
     """Runs all commands on the server at `address`, and returns what they print. Keeps it in a file, too."""
     with tempfile.TemporaryDirectory(prefix="group-tools-") as folder:
         operator = Operator(address, folder)
-        for part in (without_members, resets, with_members, deletions):
+        for part in parts:
             print(f"{name}: {part.__name__.replace('_', ' ')}", file=sys.stderr, flush=True)
             part(operator)
         operator.tools.stdin.close()
         operator.tools.wait()
-    with open(os.path.join(clients.TARGET, f"tools-{os.path.basename(name)}.txt"), "w", encoding="utf-8") as file:
+    with open(os.path.join(clients.TARGET, f"tools-{parts[0].__name__}-{os.path.basename(name)}.txt"), "w", encoding="utf-8") as file:
         file.write("\n".join(operator.transcript))
     return operator.transcript
 
 
-def transcript(server):
+def transcript(server, parts):
     if ":" in server:
-        return administer(server, server)
+        return administer(server, server, parts)
     with servers.running(servers.maker(server)) as cluster:
-        return administer(server, f"127.0.0.1:{cluster.ports[1]}")
+        return administer(server, f"127.0.0.1:{cluster.ports[1]}", parts)
 
 
-def main():
+def compare(usage, parts):
     if len(sys.argv) not in (2, 3) or sys.argv[1].startswith("-"):
-        sys.exit(__doc__)
+        sys.exit(usage)
     ours, theirs = sys.argv[1], [*sys.argv, "kafka"][2]
     sys.path.insert(0, clients.librdkafka())
-    expected, got = transcript(theirs), transcript(ours)
+    expected, got = transcript(theirs, parts), transcript(ours, parts)
     commands = sum(line.startswith("$") for line in expected)
     # the whole answer of a command is shown if a line of it differs
     differences = list(difflib.unified_diff(expected, got, theirs, ours, lineterm="", n=4))
@@ -240,4 +241,4 @@ def main():
 
 
 if __name__ == "__main__":
-    main()
+    compare(__doc__, (without_members, resets, with_members, deletions))

@@ -113,8 +113,38 @@ const SECTIONS: &[Section] = &[
     },
     Section {
         name: "groups",
-        shows: "groups of Java's, librdkafka's, kafkajs's and franz-go's consumers miss no record while members and coordinators are killed",
+        shows: "groups of Java's, librdkafka's, kafkajs's, franz-go's and Milena's consumers miss no record while members and coordinators are killed; Kafka's group tools answer as on Apache Kafka",
         command: &["tests/groups/run"],
+    },
+    Section {
+        name: "group-cost",
+        shows: "seconds from a member's crash to a stable group, commits a second, and the cost of 5,000 groups, compared with Apache Kafka",
+        command: &["tests/with-milena", "tests/bench/group_cost.py"],
+    },
+    Section {
+        name: "transactions",
+        shows: "Java's, librdkafka's and franz-go's transactions copy each record once, through aborts, timeouts, fencing and killed brokers",
+        command: &["tests/with-milena", "tests/transactions/faults.py"],
+    },
+    Section {
+        name: "transaction-tools",
+        shows: "kafka-transactions and kafka-verifiable-producer answer as on Apache Kafka",
+        command: &["tests/with-milena", "tests/transactions/compare_tools.py"],
+    },
+    Section {
+        name: "transaction-takeover",
+        shows: "groups and open transactions go on while one node, and three, change from Apache Kafka to Milena and back",
+        command: &["tests/with-milena", "tests/transactions/takeover.py"],
+    },
+    Section {
+        name: "exactly-once",
+        shows: "Kafka Streams and a distributed Connect worker write exactly the right output for ten minutes while brokers are killed",
+        command: &["tests/with-milena", "tests/transactions/applications.py"],
+    },
+    Section {
+        name: "transaction-rate",
+        shows: "transactions a second and their latency with 1 and 100 producers, compared with Apache Kafka",
+        command: &["tests/with-milena", "tests/bench/transaction_rate.py"],
     },
     Section {
         name: "full-disk",

@@ -1,0 +1,36 @@
+"""Runs one measurement on a node of Milena and on a node of Apache Kafka, and prints both results as a table."""
+
+import argparse
+import os
+import sys
+
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "transactions"))
+
+from support import clients, running, servers  # noqa: E402
+
+__all__ = ["clients", "compare", "parser"]
+
+
+def parser(description):
+    arguments = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
+    arguments.add_argument("milena", metavar="BINARY")
+    arguments.add_argument("--alone", action="store_true", help="leave Apache Kafka out")
+    return arguments
+
+
+def compare(measure, options):
+    """`measure` yields pairs of a title and a number. Apache Kafka has the heap that its start script gives it."""
+    # as peer-kafka sets it
+    flags = ["--set", "group.initial.rebalance.delay.ms=0"]
+    makers = [lambda directory: servers.OneMilena(options.milena, directory, flags), lambda directory: servers.OneKafka(directory, "1g")]
+    rows = {}
+    for make in makers[: 1 if options.alone else 2]:
+        with running("bench", make) as cluster:
+            for title, number in measure(cluster, options):
+                print(f"  {title}: {number:,.2f}", flush=True)
+                rows.setdefault(title, []).append(number)
+    if not options.alone:
+        print("\n| | Milena | Apache Kafka | ratio |\n| --- | ---: | ---: | ---: |")
+        for title, (ours, theirs) in rows.items():
+            digits = 0 if min(ours, theirs) >= 50 else 2
+            print(f"| {title} | {ours:,.{digits}f} | {theirs:,.{digits}f} | {ours / theirs:.2f} |")
