@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::dynamic::{Dynamic, set_while_running};
 use crate::key::{Key, Kind};
+use crate::keys::{group_key, group_keys};
 use crate::value::Value;
 use crate::{Settings, broker_key, broker_keys, dynamic_key, own_keys, topic_key, topic_keys};
 
@@ -23,6 +24,8 @@ pub enum ConfigSource {
     StaticBroker = 4,
     /// The default.
     Default = 5,
+    /// Set for the group.
+    DynamicGroup = 8,
 }
 
 /// A value of a key, in effect or overridden by another.
@@ -97,19 +100,35 @@ pub fn describe_topic(
     own: &BTreeMap<String, String>,
     dynamic: Dynamic<'_>,
 ) -> Vec<Described> {
-    let shown = topic_keys().filter(|key| !key.is_internal() || own.contains_key(key.name()));
-    let unknown = own.keys().filter(|name| topic_key(name).is_none());
+    describe_resource(settings, (own, ConfigSource::DynamicTopic), dynamic, topic_keys().collect())
+}
+
+/// As [`describe_topic`], for a group.
+pub fn describe_group(settings: &Settings, own: &BTreeMap<String, String>) -> Vec<Described> {
+    let none = BTreeMap::new();
+    let dynamic = Dynamic { own: &none, cluster: &none };
+    describe_resource(settings, (own, ConfigSource::DynamicGroup), dynamic, group_keys().collect())
+}
+
+fn describe_resource(
+    settings: &Settings,
+    (own, source): (&BTreeMap<String, String>, ConfigSource),
+    dynamic: Dynamic<'_>,
+    keys: Vec<&'static Key>,
+) -> Vec<Described> {
+    let shown = keys.iter().filter(|key| !key.is_internal() || own.contains_key(key.name()));
+    let unknown = own.keys().filter(|name| keys.iter().all(|key| key.name() != name.as_str()));
     let mut all: Vec<Described> = shown
-        .map(|key| topic_value(settings, own, dynamic, key))
-        .chain(unknown.map(|name| Described::unknown(name, [ConfigSource::DynamicTopic])))
+        .map(|key| resource_value(settings, (own, source), dynamic, key))
+        .chain(unknown.map(|name| Described::unknown(name, [source])))
         .collect();
     all.sort_by(|one, other| one.name.cmp(&other.name));
     all
 }
 
-fn topic_value(
+fn resource_value(
     settings: &Settings,
-    own: &BTreeMap<String, String>,
+    (own, own_source): (&BTreeMap<String, String>, ConfigSource),
     dynamic: Dynamic<'_>,
     key: &'static Key,
 ) -> Described {
@@ -121,7 +140,7 @@ fn topic_value(
     };
     if let Some(text) = own.get(key.name()) {
         let value = printed(key, text);
-        add(key.name(), ConfigSource::DynamicTopic, value.clone().unwrap_or_default(), value);
+        add(key.name(), own_source, value.clone().unwrap_or_default(), value);
     }
     let inherited = |name: &str, factor: i64, text: &str| {
         let value = broker_key(name).map_or_else(|| Some(text.to_owned()), |broker| printed(broker, text));
@@ -234,10 +253,13 @@ fn same_in_other_units(key: &'static Key) -> Vec<&'static str> {
     together.map_or_else(|| vec![key.name()], |names| names.iter().map(|(name, _)| *name).collect())
 }
 
-/// The default of a topic key or dynamic broker key whose value is a list, separated by commas. `None` for
+/// The default of a topic, group or dynamic broker key whose value is a list, separated by commas. `None` for
 /// other keys.
 pub fn list_default(name: &str) -> Option<&'static str> {
-    let key = topic_key(name).or_else(|| dynamic_key(name)).filter(|key| key.kind() == Kind::List)?;
+    let key = topic_key(name)
+        .or_else(|| group_key(name))
+        .or_else(|| dynamic_key(name))
+        .filter(|key| key.kind() == Kind::List)?;
     Some(key.default().text().unwrap_or_default())
 }
 

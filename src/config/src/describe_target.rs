@@ -1,4 +1,4 @@
-//! The resource of a DescribeConfigs request: a topic, this broker or all brokers. The values are in
+//! The resource of a DescribeConfigs request: a topic, a group, this broker or all brokers. The values are in
 //! `describe.rs`.
 
 use milena_types::NodeId;
@@ -10,12 +10,16 @@ use crate::dynamic_key;
 const TOPIC: i8 = 2;
 /// Kafka's number of the resource type BROKER.
 const BROKER: i8 = 4;
+/// Kafka's number of the resource type GROUP.
+const GROUP: i8 = 32;
 
 /// A resource whose configuration can be described.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum DescribeTarget<'a> {
     /// The topic of this name. The name may be invalid, and the topic may not exist.
     Topic(&'a str),
+    /// The group with this id, which need not exist.
+    Group(&'a str),
     /// The dynamic defaults of all brokers.
     AllBrokers,
     /// The node that handles the request.
@@ -28,6 +32,8 @@ impl<'a> DescribeTarget<'a> {
     pub fn of(kind: i8, name: &'a str, node: NodeId) -> Result<DescribeTarget<'a>, String> {
         match kind {
             TOPIC => Ok(DescribeTarget::Topic(name)),
+            GROUP if name.is_empty() => Err("Group name must not be empty".to_owned()),
+            GROUP => Ok(DescribeTarget::Group(name)),
             BROKER if name.is_empty() => Ok(DescribeTarget::AllBrokers),
             BROKER => match name.parse::<i32>() {
                 Ok(id) if id == node.get() => Ok(DescribeTarget::ThisNode),
@@ -42,7 +48,7 @@ impl<'a> DescribeTarget<'a> {
 
     /// Whether the key `name` cannot be changed while the broker runs.
     pub fn is_read_only(self, name: &str) -> bool {
-        !matches!(self, DescribeTarget::Topic(_)) && dynamic_key(name).is_none()
+        !matches!(self, DescribeTarget::Topic(_) | DescribeTarget::Group(_)) && dynamic_key(name).is_none()
     }
 }
 
@@ -80,7 +86,7 @@ mod tests {
         let message = |kind, name| DescribeTarget::of(kind, name, NODE).expect_err("the resource is invalid");
         assert_eq!(message(4, "8"), "Unexpected broker id, expected 7 or empty string, but received 8");
         assert_eq!(message(4, "seven"), "Broker id must be an integer, but it is: seven");
-        for kind in [i8::MIN, -1, 0, 1, 3, 8, 16, 32, i8::MAX] {
+        for kind in [i8::MIN, -1, 0, 1, 3, 8, 16, i8::MAX] {
             assert_eq!(message(kind, "letters"), format!("Unsupported resource type: {kind}"));
         }
     }

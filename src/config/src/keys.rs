@@ -7,6 +7,7 @@ mod dynamic;
 mod groups;
 mod log;
 mod network;
+mod of_group;
 mod own;
 mod removed;
 mod security;
@@ -62,6 +63,16 @@ pub fn topic_key(name: &str) -> Option<&'static Key> {
     find(topic::KEYS, name)
 }
 
+/// All keys of single groups, with internal ones, in order of names.
+pub(crate) fn group_keys() -> impl Iterator<Item = &'static Key> {
+    of_group::KEYS.iter()
+}
+
+/// The key `name` of single groups.
+pub(crate) fn group_key(name: &str) -> Option<&'static Key> {
+    find(of_group::KEYS, name)
+}
+
 /// Whether `name` has a prefix under which Kafka accepts every key.
 pub(crate) fn is_open(name: &str) -> bool {
     OPEN_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
@@ -105,6 +116,7 @@ mod tests {
         for key in topic_keys() {
             assert_eq!(topic_key(key.name()), Some(key), "{}", key.name());
         }
+        assert_eq!(group_keys().filter(|key| group_key(key.name()) == Some(key)).count(), 27);
         assert_eq!(broker_key("no.such.key"), None);
     }
 
@@ -126,7 +138,9 @@ mod tests {
 
     #[test]
     fn every_default_is_valid() {
-        for key in broker_keys().chain(own_keys()).chain(running_keys()).chain(topic_keys()) {
+        for key in
+            broker_keys().chain(own_keys()).chain(running_keys()).chain(topic_keys()).chain(group_keys())
+        {
             for default in [key.default(), key.kafka_default()] {
                 if let Default::Text(text) = default {
                     assert!(Value::parse(key, text).is_ok(), "{} = {text}", key.name());

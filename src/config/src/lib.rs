@@ -12,6 +12,7 @@
 //! - [`ServerConfig`]: the typed configuration of a node.
 //! - [`TopicConfig`], [`validate_topic_config`]: the typed configuration of a topic.
 //! - [`TopicConfig::stored`]: the same for a stored configuration, which may be invalid.
+//! - [`GroupConfig`]: the typed configuration of a consumer or streams group.
 //! - [`Dynamic`]: configuration that is changed while brokers run.
 //! - [`describe_topic`], [`describe_broker`], [`DescribeTarget`]: DescribeConfigs.
 //! - [`broker_keys`], [`own_keys`], [`topic_keys`], [`Key`]: the tables.
@@ -23,6 +24,7 @@ mod dynamic;
 mod endpoint;
 mod environment;
 mod error;
+mod group;
 mod groups;
 mod http;
 mod key;
@@ -47,13 +49,15 @@ mod value;
 
 pub use connections::ConnectionsConfig;
 pub use describe::{
-    ConfigSource, Described, Synonym, describe_broker, describe_cluster, describe_topic, list_default,
+    ConfigSource, Described, Synonym, describe_broker, describe_cluster, describe_group, describe_topic,
+    list_default,
 };
 pub use describe_target::{DescribeTarget, only_named};
 pub use dynamic::Dynamic;
 pub use endpoint::{Endpoint, Listener, SecurityProtocol, Voter};
 pub use environment::{ConfiguredDirectories, EnvironmentSettings, directories_of};
 pub use error::{ConfigError, InvalidConfig};
+pub use group::{Assignor, ConsumerGroupConfig, GroupConfig, StreamsGroupConfig};
 pub use groups::GroupsConfig;
 pub use http::{HttpConfig, HttpUser};
 pub use key::{Check, Default, Key, Kind};

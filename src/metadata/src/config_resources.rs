@@ -12,10 +12,10 @@ use crate::image::{ConfigResource, Image};
 
 const BROKER_LOGGER: i8 = 8;
 const CLIENT_METRICS: i8 = 16;
-const GROUP: i8 = 32;
 
 /// The resource types that can be listed, in Kafka's order.
-const LISTED: [i8; 5] = [GROUP, CLIENT_METRICS, BROKER_LOGGER, ConfigResource::BROKER, ConfigResource::TOPIC];
+const LISTED: [i8; 5] =
+    [ConfigResource::GROUP, CLIENT_METRICS, BROKER_LOGGER, ConfigResource::BROKER, ConfigResource::TOPIC];
 
 /// Answers a request of `version` that arrived on `listener`.
 pub fn list_config_resources(

@@ -1,11 +1,11 @@
 //! DescribeConfigs (KIP-133, KIP-226, KIP-569) of brokers and controllers: the effective configuration of a
-//! topic or of the node itself, and its sources. It must never show a password.
+//! topic, a group or the node itself, and its sources. It must never show a password.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use milena_config::{
-    DescribeTarget, Described, Dynamic, Settings, describe_broker, describe_cluster, describe_topic,
-    only_named,
+    DescribeTarget, Described, Dynamic, Settings, describe_broker, describe_cluster, describe_group,
+    describe_topic, only_named,
 };
 use milena_types::{ErrorCode, NodeId};
 use milena_wire::Str;
@@ -77,6 +77,7 @@ fn describe<'a>(
             image.topic(name).ok_or((ErrorCode::UnknownTopicOrPartition, None))?;
             describe_topic(settings, image.topic_overrides(name), dynamic)
         }
+        DescribeTarget::Group(id) => describe_group(settings, image.overrides(&ConfigResource::group(id))),
         DescribeTarget::AllBrokers => describe_cluster(dynamic.cluster),
         DescribeTarget::ThisNode => describe_broker(settings, dynamic),
     };

@@ -6,7 +6,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_config::ConfigSource;
+use milena_config::{ConfigSource, GroupConfig};
 
 /// The controller's settings.
 #[derive(Clone, Debug)]
@@ -52,6 +52,16 @@ pub trait ConfigRules: Send + Sync + fmt::Debug {
         after: &BTreeMap<String, String>,
     ) -> Result<(), String> {
         self.check_topic(after)
+    }
+
+    /// Checks a change of a group's overrides; by default against the limits of a node without settings. The error is
+    /// Kafka's message for `INVALID_CONFIG`.
+    fn check_group_change(
+        &self,
+        before: &BTreeMap<String, String>,
+        after: &BTreeMap<String, String>,
+    ) -> Result<(), String> {
+        GroupConfig::check_change(&Default::default(), before, after)
     }
 
     /// Checks changed keys of one broker or of all. The error is Kafka's message for `INVALID_REQUEST`.

@@ -3,7 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use milena_config::{Dynamic, ServerConfig, Settings, TopicConfig, describe_topic, list_default};
+use milena_config::{
+    Dynamic, GroupConfig, ServerConfig, Settings, TopicConfig, describe_topic, list_default,
+};
 use milena_metadata::{ConfigRules, TopicConfigEntry};
 
 /// The rules of a node with these settings.
@@ -30,6 +32,14 @@ impl ConfigRules for TopicRules {
         after: &BTreeMap<String, String>,
     ) -> Result<(), String> {
         TopicConfig::check_change(&self.settings, before, after).map_err(|error| error.to_string())
+    }
+
+    fn check_group_change(
+        &self,
+        before: &BTreeMap<String, String>,
+        after: &BTreeMap<String, String>,
+    ) -> Result<(), String> {
+        GroupConfig::check_change(&self.settings, before, after)
     }
 
     fn check_broker(&self, changed: &BTreeMap<String, String>) -> Result<(), String> {

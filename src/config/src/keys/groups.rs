@@ -8,25 +8,37 @@ use crate::key::{Key, Kind, key};
 pub(super) static KEYS: &[Key] = &[
     key("errors.deadletterqueue.auto.create.topics.enable", Kind::Boolean, Text("false"), Any),
     key("errors.deadletterqueue.topic.name.prefix", Kind::Text, Text("dlq."), Any),
-    key("group.consumer.assignment.interval.ms", Kind::Int, Text("1000"), AtLeast(0)),
+    key("group.consumer.assignment.interval.ms", Kind::Int, Text("1000"), AtLeast(0))
+        .supported("The shortest time between two target assignments of a consumer group, in milliseconds."),
     key("group.consumer.assignor.offload.enable", Kind::Boolean, Text("true"), Any).internal(),
-    key("group.consumer.assignors", Kind::List, Text("uniform,range"), SomeItems),
-    key("group.consumer.heartbeat.interval.ms", Kind::Int, Text("5000"), AtLeast(1)),
-    key("group.consumer.max.assignment.interval.ms", Kind::Int, Text("15000"), AtLeast(0)),
-    key("group.consumer.max.heartbeat.interval.ms", Kind::Int, Text("15000"), AtLeast(1)),
-    key("group.consumer.max.session.timeout.ms", Kind::Int, Text("60000"), AtLeast(1)),
-    key("group.consumer.max.size", Kind::Int, Text("2147483647"), AtLeast(1)),
+    key("group.consumer.assignors", Kind::List, Text("uniform,range"), SomeItems)
+        .supported("The assignors that members of consumer groups can choose: uniform, range. The first is the default. Other classes are ignored."),
+    key("group.consumer.heartbeat.interval.ms", Kind::Int, Text("5000"), AtLeast(1))
+        .supported("How often the members of a consumer group send heartbeats, in milliseconds."),
+    key("group.consumer.max.assignment.interval.ms", Kind::Int, Text("15000"), AtLeast(0))
+        .supported("The highest consumer.assignment.interval.ms that a group can have."),
+    key("group.consumer.max.heartbeat.interval.ms", Kind::Int, Text("15000"), AtLeast(1))
+        .supported("The highest consumer.heartbeat.interval.ms that a group can have."),
+    key("group.consumer.max.session.timeout.ms", Kind::Int, Text("60000"), AtLeast(1))
+        .supported("The highest consumer.session.timeout.ms that a group can have."),
+    key("group.consumer.max.size", Kind::Int, Text("2147483647"), AtLeast(1))
+        .supported("The most members of a consumer group."),
     key(
         "group.consumer.migration.policy",
         Kind::Text,
         Text("bidirectional"),
         OneOfAnyCase(&["DISABLED", "DOWNGRADE", "UPGRADE", "BIDIRECTIONAL"]),
-    ),
-    key("group.consumer.min.assignment.interval.ms", Kind::Int, Text("0"), AtLeast(0)),
-    key("group.consumer.min.heartbeat.interval.ms", Kind::Int, Text("5000"), AtLeast(1)),
-    key("group.consumer.min.session.timeout.ms", Kind::Int, Text("45000"), AtLeast(1)),
+    )
+        .supported("Whether a group with members can change from the classic protocol to the consumer protocol (upgrade), back (downgrade), both (bidirectional) or not at all (disabled)."),
+    key("group.consumer.min.assignment.interval.ms", Kind::Int, Text("0"), AtLeast(0))
+        .supported("The lowest consumer.assignment.interval.ms that a group can have."),
+    key("group.consumer.min.heartbeat.interval.ms", Kind::Int, Text("5000"), AtLeast(1))
+        .supported("The lowest consumer.heartbeat.interval.ms that a group can have."),
+    key("group.consumer.min.session.timeout.ms", Kind::Int, Text("45000"), AtLeast(1))
+        .supported("The lowest consumer.session.timeout.ms that a group can have."),
     key("group.consumer.regex.refresh.interval.ms", Kind::Int, Text("600000"), AtLeast(10_000)).internal(),
-    key("group.consumer.session.timeout.ms", Kind::Int, Text("45000"), AtLeast(1)),
+    key("group.consumer.session.timeout.ms", Kind::Int, Text("45000"), AtLeast(1))
+        .supported("A member of a consumer group is removed after this many milliseconds without a heartbeat."),
     key("group.coordinator.append.linger.ms", Kind::Int, Text("-1"), AtLeast(-1)),
     key("group.coordinator.background.threads", Kind::Int, Text("2"), AtLeast(1)),
     key("group.coordinator.cached.buffer.max.bytes", Kind::Int, Text("1048588"), AtLeast(524_288)),
@@ -35,7 +47,8 @@ pub(super) static KEYS: &[Key] = &[
         Kind::List,
         Text("classic,consumer,streams"),
         SomeOf(&["consumer", "classic", "share", "streams"]),
-    ),
+    )
+        .supported("The group protocols that this broker serves."),
     key("group.coordinator.threads", Kind::Int, Text("4"), AtLeast(1)),
     key("group.initial.rebalance.delay.ms", Kind::Int, Text("3000"), Any)
         .supported("How long a group that was empty waits for further members before it assigns partitions, in milliseconds."),
@@ -83,25 +96,38 @@ pub(super) static KEYS: &[Key] = &[
     key("group.share.record.lock.duration.ms", Kind::Int, Text("30000"), Between(1000, 3_600_000)),
     key("group.share.session.timeout.ms", Kind::Int, Text("45000"), AtLeast(1)),
     key("group.streams.acceptable.recovery.lag", Kind::Long, Text("10000"), AtLeast(0)).internal(),
-    key("group.streams.assignment.interval.ms", Kind::Int, Text("1000"), AtLeast(0)),
+    key("group.streams.assignment.interval.ms", Kind::Int, Text("1000"), AtLeast(0))
+        .supported("The shortest time between two target assignments of a streams group, in milliseconds."),
     key("group.streams.assignor.offload.enable", Kind::Boolean, Text("true"), Any).internal(),
     key("group.streams.assignors", Kind::List, Text("sticky"), SomeItems),
-    key("group.streams.heartbeat.interval.ms", Kind::Int, Text("5000"), AtLeast(1)),
-    key("group.streams.initial.rebalance.delay.ms", Kind::Int, Text("3000"), AtLeast(0)),
-    key("group.streams.max.assignment.interval.ms", Kind::Int, Text("15000"), AtLeast(0)),
-    key("group.streams.max.heartbeat.interval.ms", Kind::Int, Text("15000"), AtLeast(1)),
-    key("group.streams.max.session.timeout.ms", Kind::Int, Text("60000"), AtLeast(1)),
-    key("group.streams.max.size", Kind::Int, Text("2147483647"), AtLeast(1)),
-    key("group.streams.max.standby.replicas", Kind::Int, Text("2"), AtLeast(0)),
+    key("group.streams.heartbeat.interval.ms", Kind::Int, Text("5000"), AtLeast(1))
+        .supported("How often the members of a streams group send heartbeats, in milliseconds."),
+    key("group.streams.initial.rebalance.delay.ms", Kind::Int, Text("3000"), AtLeast(0))
+        .supported("How long a streams group that was empty waits for further members before it assigns tasks, in milliseconds."),
+    key("group.streams.max.assignment.interval.ms", Kind::Int, Text("15000"), AtLeast(0))
+        .supported("The highest streams.assignment.interval.ms that a group can have."),
+    key("group.streams.max.heartbeat.interval.ms", Kind::Int, Text("15000"), AtLeast(1))
+        .supported("The highest streams.heartbeat.interval.ms that a group can have."),
+    key("group.streams.max.session.timeout.ms", Kind::Int, Text("60000"), AtLeast(1))
+        .supported("The highest streams.session.timeout.ms that a group can have."),
+    key("group.streams.max.size", Kind::Int, Text("2147483647"), AtLeast(1))
+        .supported("The most members of a streams group."),
+    key("group.streams.max.standby.replicas", Kind::Int, Text("2"), AtLeast(0))
+        .supported("The highest streams.num.standby.replicas that a group can have."),
     key("group.streams.max.warmup.replicas", Kind::Int, Text("20"), AtLeast(0)).internal(),
-    key("group.streams.min.assignment.interval.ms", Kind::Int, Text("0"), AtLeast(0)),
-    key("group.streams.min.heartbeat.interval.ms", Kind::Int, Text("5000"), AtLeast(1)),
-    key("group.streams.min.session.timeout.ms", Kind::Int, Text("45000"), AtLeast(1)),
+    key("group.streams.min.assignment.interval.ms", Kind::Int, Text("0"), AtLeast(0))
+        .supported("The lowest streams.assignment.interval.ms that a group can have."),
+    key("group.streams.min.heartbeat.interval.ms", Kind::Int, Text("5000"), AtLeast(1))
+        .supported("The lowest streams.heartbeat.interval.ms that a group can have."),
+    key("group.streams.min.session.timeout.ms", Kind::Int, Text("45000"), AtLeast(1))
+        .supported("The lowest streams.session.timeout.ms that a group can have."),
     key("group.streams.min.task.offset.interval.ms", Kind::Int, Text("15000"), AtLeast(1)).internal(),
-    key("group.streams.num.standby.replicas", Kind::Int, Text("0"), AtLeast(0)),
+    key("group.streams.num.standby.replicas", Kind::Int, Text("0"), AtLeast(0))
+        .supported("The number of standby replicas of each stateful task of a streams group."),
     key("group.streams.num.warmup.replicas", Kind::Int, Text("2"), AtLeast(0)).internal(),
     key("group.streams.rack.aware.assignment.tags", Kind::List, Text(""), Items),
-    key("group.streams.session.timeout.ms", Kind::Int, Text("45000"), AtLeast(1)),
+    key("group.streams.session.timeout.ms", Kind::Int, Text("45000"), AtLeast(1))
+        .supported("A member of a streams group is removed after this many milliseconds without a heartbeat."),
     key("group.streams.task.offset.interval.ms", Kind::Int, Text("60000"), AtLeast(1)).internal(),
     key("group.streams.topology.description.plugin.class", Kind::Class, Null, Any),
     key("offset.metadata.max.bytes", Kind::Int, Text("4096"), Any)

@@ -131,9 +131,10 @@ fn alter(
     match resource.resource_type {
         ConfigResource::TOPIC => alter_topic(image, settings, resource),
         ConfigResource::BROKER => alter_broker(image, settings, resource),
-        8 | 16 | 32 => {
-            Err(invalid_request("Only configurations of topics and brokers can be altered.".to_owned()))
-        }
+        ConfigResource::GROUP => alter_group(image, settings, resource),
+        8 | 16 => Err(invalid_request(
+            "Only configurations of topics, brokers and groups can be altered.".to_owned(),
+        )),
         other => Err(invalid_request(format!("Unknown resource type {other}"))),
     }
 }
@@ -188,6 +189,22 @@ fn alter_topic(
     };
     sometimes!("a topic's configuration was altered", after != *before);
     Ok(records(image, resource, before, &after, &[topic]))
+}
+
+/// Changes the configuration of a group, which need not exist (KIP-848).
+fn alter_group(
+    image: &Image,
+    settings: &Settings,
+    resource: &AlterConfigsResource,
+) -> Result<Vec<MetadataRecord>, ApiError> {
+    if resource.resource_name.is_empty() {
+        return Err(invalid_request("Default group resources are not allowed.".to_owned()));
+    }
+    let before = image.overrides(&ConfigResource::group(&resource.resource_name));
+    let after = altered(settings, before, resource)?;
+    let checked = settings.rules.check_group_change(before, &after);
+    checked.map_err(|message| ApiError::new(ErrorCode::InvalidConfig, message))?;
+    Ok(records(image, resource, before, &after, &[]))
 }
 
 /// Changes the configuration of one broker, or with an empty name the default of all brokers (KIP-226).

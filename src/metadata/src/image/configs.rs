@@ -23,6 +23,13 @@ impl ConfigResource {
     pub const TOPIC: i8 = 2;
     /// The resource type of brokers.
     pub const BROKER: i8 = 4;
+    /// The resource type of groups.
+    pub const GROUP: i8 = 32;
+
+    /// A group.
+    pub fn group(id: &str) -> ConfigResource {
+        ConfigResource { kind: Self::GROUP, name: id.to_owned() }
+    }
 
     /// A topic.
     pub fn topic(name: &str) -> ConfigResource {

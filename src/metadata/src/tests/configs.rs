@@ -124,7 +124,8 @@ fn invalid_changes_get_kafkas_messages() {
     assert_eq!(of(2, ""), "42 Default topic resources are not allowed.");
     assert_eq!(of(2, ".."), "17 Topic name is invalid: '..' is not allowed");
     assert_eq!(of(77, "x"), "42 Unknown resource type 77");
-    assert_eq!(of(8, "1"), "42 Only configurations of topics and brokers can be altered.");
+    assert_eq!(of(8, "1"), "42 Only configurations of topics, brokers and groups can be altered.");
+    assert_eq!(of(32, ""), "42 Default group resources are not allowed.");
     assert_eq!(of(4, "one"), "42 Unable to parse broker name as a base 10 number.");
 }
 

@@ -1,0 +1,225 @@
+//! The configuration of one consumer group (KIP-848) or streams group (KIP-1071): its own settings over the
+//! `group.consumer.*` and `group.streams.*` keys of the broker.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use crate::keys::group_key;
+use crate::server::long;
+use crate::{Settings, Value, broker_key};
+
+/// The settings in effect for a group, for each type that it can have.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct GroupConfig {
+    /// As a consumer group.
+    pub consumer: ConsumerGroupConfig,
+    /// As a streams group.
+    pub streams: StreamsGroupConfig,
+}
+
+/// The settings of a consumer group.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ConsumerGroupConfig {
+    /// `consumer.session.timeout.ms`.
+    pub session_timeout: Duration,
+    /// `consumer.heartbeat.interval.ms`.
+    pub heartbeat_interval: Duration,
+    /// `consumer.assignment.interval.ms`: the shortest time between two target assignments.
+    pub assignment_interval: Duration,
+    /// `group.consumer.max.size`: the most members.
+    pub max_size: usize,
+    /// `group.consumer.assignors`. Never empty; the first is the default.
+    pub assignors: Vec<Assignor>,
+    /// Whether `group.consumer.migration.policy` lets a classic group with members become a consumer group.
+    pub allows_upgrade: bool,
+    /// Whether it lets a consumer group with members become a classic group.
+    pub allows_downgrade: bool,
+}
+
+/// The settings of a streams group.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct StreamsGroupConfig {
+    /// `streams.session.timeout.ms`.
+    pub session_timeout: Duration,
+    /// `streams.heartbeat.interval.ms`.
+    pub heartbeat_interval: Duration,
+    /// `streams.assignment.interval.ms`: the shortest time between two target assignments.
+    pub assignment_interval: Duration,
+    /// `streams.initial.rebalance.delay.ms`.
+    pub initial_rebalance_delay: Duration,
+    /// `streams.task.offset.interval.ms`.
+    pub task_offset_interval: Duration,
+    /// `group.streams.max.size`: the most members.
+    pub max_size: usize,
+    /// `streams.num.standby.replicas`.
+    pub num_standby_replicas: usize,
+    /// `streams.num.warmup.replicas`.
+    pub num_warmup_replicas: usize,
+    /// `streams.acceptable.recovery.lag`, in records.
+    pub acceptable_recovery_lag: i64,
+    /// `streams.rack.aware.assignment.tags`.
+    pub rack_aware_tags: Vec<String>,
+}
+
+/// A way in which the coordinator assigns partitions to the members of a consumer group.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Assignor {
+    /// Balances all partitions, and moves as few as it can.
+    Uniform,
+    /// Gives each member a range of each topic, so that partitions with the same number stay together.
+    Range,
+}
+
+impl Assignor {
+    /// The name in `group.remote.assignor`.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Assignor::Uniform => "uniform",
+            Assignor::Range => "range",
+        }
+    }
+
+    fn of(name_or_class: &str) -> Option<Assignor> {
+        match name_or_class {
+            "uniform" | "org.apache.kafka.coordinator.group.assignor.UniformAssignor" => {
+                Some(Assignor::Uniform)
+            }
+            "range" | "org.apache.kafka.coordinator.group.assignor.RangeAssignor" => Some(Assignor::Range),
+            _ => None,
+        }
+    }
+}
+
+impl GroupConfig {
+    /// The configuration of a group with the stored settings `own`, on a node with `settings`. Invalid values are
+    /// ignored, and numbers outside the node's limits are replaced by the limit.
+    pub fn new(settings: &Settings, own: &BTreeMap<String, String>) -> GroupConfig {
+        let number = |name: &str| number(settings, own, name);
+        let ms = |name: &str| Duration::from_millis(number(name).unsigned_abs());
+        let count = |name: &str| usize::try_from(number(name)).unwrap_or(0);
+        let policy =
+            settings.value("group.consumer.migration.policy").text().unwrap_or_default().to_lowercase();
+        let names = settings.value("group.consumer.assignors");
+        let assignors: Vec<Assignor> = names.list().iter().filter_map(|name| Assignor::of(name)).collect();
+        GroupConfig {
+            consumer: ConsumerGroupConfig {
+                session_timeout: ms("consumer.session.timeout.ms"),
+                heartbeat_interval: ms("consumer.heartbeat.interval.ms"),
+                assignment_interval: ms("consumer.assignment.interval.ms"),
+                max_size: count("consumer.max.size"),
+                assignors: if assignors.is_empty() { vec![Assignor::Uniform] } else { assignors },
+                allows_upgrade: matches!(policy.as_str(), "upgrade" | "bidirectional"),
+                allows_downgrade: matches!(policy.as_str(), "downgrade" | "bidirectional"),
+            },
+            streams: StreamsGroupConfig {
+                session_timeout: ms("streams.session.timeout.ms"),
+                heartbeat_interval: ms("streams.heartbeat.interval.ms"),
+                assignment_interval: ms("streams.assignment.interval.ms"),
+                initial_rebalance_delay: ms("streams.initial.rebalance.delay.ms"),
+                task_offset_interval: ms("streams.task.offset.interval.ms"),
+                max_size: count("streams.max.size"),
+                num_standby_replicas: count("streams.num.standby.replicas"),
+                num_warmup_replicas: count("streams.num.warmup.replicas"),
+                acceptable_recovery_lag: number("streams.acceptable.recovery.lag"),
+                rack_aware_tags: value(settings, own, "streams.rack.aware.assignment.tags").list().to_vec(),
+            },
+        }
+    }
+
+    /// Checks a change of a group's settings from `before` to `after`. Stored values that stay as they are need not be
+    /// valid. The error is Kafka's message for `INVALID_CONFIG`.
+    pub fn check_change(
+        settings: &Settings,
+        before: &BTreeMap<String, String>,
+        after: &BTreeMap<String, String>,
+    ) -> Result<(), String> {
+        for (name, text) in after.iter().filter(|(name, text)| before.get(*name) != Some(*text)) {
+            let key = group_key(name).ok_or_else(|| format!("Unknown group config name: {name}"))?;
+            let value = Value::parse(key, text).map_err(|error| error.to_string())?;
+            let Some(number) = value.number() else { continue };
+            if let Some(min) = limit_key(name, "min").filter(|min| number < long(settings, min)) {
+                return Err(format!("{name} must be greater than or equal to {min}"));
+            }
+            if let Some(max) = limit_key(name, "max").filter(|max| number > long(settings, max)) {
+                return Err(format!("{name} must be less than or equal to {max}"));
+            }
+        }
+        for kind in ["consumer", "share", "streams"] {
+            let (session, heartbeat) =
+                (format!("{kind}.session.timeout.ms"), format!("{kind}.heartbeat.interval.ms"));
+            if number(settings, after, &session) <= number(settings, after, &heartbeat) {
+                return Err(format!("{session} must be greater than {heartbeat}"));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Default for GroupConfig {
+    fn default() -> GroupConfig {
+        GroupConfig::new(&Settings::default(), &BTreeMap::new())
+    }
+}
+
+fn own_value(own: &BTreeMap<String, String>, name: &str) -> Option<Value> {
+    own.get(name).and_then(|text| Value::parse(group_key(name)?, text).ok())
+}
+
+/// The group's value of `name`, otherwise the broker's of `group.NAME`.
+fn value(settings: &Settings, own: &BTreeMap<String, String>, name: &str) -> Value {
+    own_value(own, name).unwrap_or_else(|| settings.value(&format!("group.{name}")))
+}
+
+/// As [`value`], within the broker's limits.
+fn number(settings: &Settings, own: &BTreeMap<String, String>, name: &str) -> i64 {
+    let limit = |side| limit_key(name, side).map(|key| long(settings, key));
+    match own_value(own, name).and_then(|value| value.number()) {
+        Some(number) => number.max(limit("min").unwrap_or(number)).min(limit("max").unwrap_or(i64::MAX)),
+        None => long(settings, &format!("group.{name}")),
+    }
+}
+
+/// The broker key with the `min` or `max` of a group key: `group.streams.max.standby.replicas` for
+/// `streams.num.standby.replicas`.
+fn limit_key(name: &str, side: &str) -> Option<&'static str> {
+    let (kind, rest) = name.split_once('.')?;
+    Some(broker_key(&format!("group.{kind}.{side}.{}", rest.trim_start_matches("num.")))?.name())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{ConfigSource, describe_group};
+
+    const SESSION: &str = "consumer.session.timeout.ms";
+
+    fn own(name: &str, value: &str) -> BTreeMap<String, String> {
+        BTreeMap::from([(name.to_owned(), value.to_owned())])
+    }
+
+    #[test]
+    fn a_groups_value_overrides_the_brokers_within_its_limits() {
+        let node = Settings::of(&[("group.consumer.session.timeout.ms", "46000")]);
+        let session = |text| GroupConfig::new(&node, &own(SESSION, text)).consumer.session_timeout.as_secs();
+        assert_eq!(["50000", "1", "99000", "soon"].map(session), [50, 45, 60, 46]);
+        let all = describe_group(&node, &own(SESSION, "50000"));
+        let synonyms = &all.iter().find(|described| described.name == SESSION).unwrap().synonyms;
+        let sources: Vec<_> = synonyms.iter().map(|synonym| synonym.source).collect();
+        assert_eq!(sources, [ConfigSource::DynamicGroup, ConfigSource::StaticBroker, ConfigSource::Default]);
+    }
+
+    #[test]
+    fn invalid_changes_are_refused_with_kafkas_messages() {
+        let node = Settings::of(&[("group.consumer.min.session.timeout.ms", "2000")]);
+        let change = |name, text| GroupConfig::check_change(&node, &BTreeMap::new(), &own(name, text));
+        assert_eq!(change(SESSION, "6000"), Ok(()));
+        for (name, text, end) in [
+            ("colour", "red", "Unknown group config name: colour"),
+            (SESSION, "1999", "greater than or equal to group.consumer.min.session.timeout.ms"),
+            (SESSION, "5000", "greater than consumer.heartbeat.interval.ms"),
+            ("streams.num.standby.replicas", "3", "less than or equal to group.streams.max.standby.replicas"),
+        ] {
+            assert!(change(name, text).unwrap_err().ends_with(end), "{name}={text}");
+        }
+    }
+}
