@@ -1,14 +1,19 @@
-//! Tests of the APIs for classic groups, at every version: a member joins, commits and leaves. The answers must be those
+//! Tests of the APIs for classic and consumer groups, at every version: a member joins, commits and leaves. The answers must be those
 //! of Kafka.
 
 use bytes::Bytes;
 use milena_rpc::RpcClient;
 use milena_types::{ErrorCode, TopicId, Uuid};
+use milena_wire::messages::consumer_group_describe_request::ConsumerGroupDescribeRequest;
+use milena_wire::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
 use milena_wire::messages::delete_groups_request::DeleteGroupsRequest;
 use milena_wire::messages::delete_topics_request::DeleteTopicsRequest;
 use milena_wire::messages::describe_groups_request::DescribeGroupsRequest;
 use milena_wire::messages::find_coordinator_request::FindCoordinatorRequest;
 use milena_wire::messages::heartbeat_request::HeartbeatRequest;
+use milena_wire::messages::incremental_alter_configs_request::{
+    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+};
 use milena_wire::messages::join_group_request::{JoinGroupRequest, JoinGroupRequestProtocol};
 use milena_wire::messages::join_group_response::JoinGroupResponse;
 use milena_wire::messages::leave_group_request::{LeaveGroupRequest, MemberIdentity};
@@ -29,7 +34,9 @@ use milena_wire::{ApiKey, Str};
 use super::{TIMEOUT_MS, TOPIC, connect, create, with_settings};
 
 /// The APIs that are tested here.
-pub(super) const ASKED: [ApiKey; 11] = [
+pub(super) const ASKED: [ApiKey; 13] = [
+    ApiKey::ConsumerGroupHeartbeat,
+    ApiKey::ConsumerGroupDescribe,
     ApiKey::FindCoordinator,
     ApiKey::JoinGroup,
     ApiKey::SyncGroup,
@@ -64,6 +71,10 @@ fn every_version_of_the_apis_for_groups() {
             let group = Str::from(format!("group-{level}"));
             Member { client: &client, topic_id, level, group }.journey(port).await;
         }
+        for version in ApiKey::ConsumerGroupHeartbeat.versions() {
+            let group = Str::from(format!("consumers-{version}"));
+            Member { client: &client, topic_id, level: 10, group }.consumer_journey(port, version).await;
+        }
     });
 }
 
@@ -95,6 +106,49 @@ impl Member<'_> {
     /// The version to use of `key`.
     fn version(&self, key: ApiKey) -> i16 {
         self.level.clamp(*key.versions().start(), *key.versions().end())
+    }
+
+    /// A member of a consumer group (KIP-848) with a heartbeat interval of its own.
+    async fn consumer_journey(&self, port: u16, version: i16) {
+        self.find_coordinator(port).await;
+        let interval = AlterableConfig {
+            name: "consumer.heartbeat.interval.ms".into(),
+            value: Some("7000".into()),
+            ..Default::default()
+        };
+        let group = AlterConfigsResource {
+            resource_type: 32,
+            resource_name: self.group.clone(),
+            configs: vec![interval],
+            ..Default::default()
+        };
+        let alter = IncrementalAlterConfigsRequest { resources: vec![group], ..Default::default() };
+        assert_eq!(self.client.call_at(1, &alter).await.expect(ANSWERED).responses[0].error_code, 0);
+        let mut request = ConsumerGroupHeartbeatRequest {
+            group_id: self.group.clone(),
+            member_id: Str::from(if version == 0 { "" } else { "chosen" }),
+            rebalance_timeout_ms: TIMEOUT_MS,
+            subscribed_topic_names: (version == 0).then(|| vec![Str::from(TOPIC)]),
+            subscribed_topic_regex: (version > 0).then(|| Str::from("let+er.")),
+            topic_partitions: Some(Vec::new()),
+            ..Default::default()
+        };
+        let joined = self.client.call_at(version, &request).await.expect(ANSWERED);
+        assert_eq!((joined.error_code, joined.member_epoch, joined.heartbeat_interval_ms), (0, 2, 7000));
+        assert_eq!(joined.assignment.expect("it has joined").topic_partitions[0].topic_id, self.topic_id);
+        request.member_id = joined.member_id.expect("it has joined");
+        assert_eq!(self.commit(2, &request.member_id, self.topic_id, TOPIC).await, [0, 3]);
+        let describe =
+            ConsumerGroupDescribeRequest { group_ids: vec![self.group.clone()], ..Default::default() };
+        let group = self.client.call_at(version, &describe).await.expect(ANSWERED).groups.remove(0);
+        assert_eq!(
+            (&*group.group_state, &*group.members[0].assignment.topic_partitions[0].topic_name),
+            ("Stable", TOPIC)
+        );
+        self.delete_offset(ErrorCode::GroupSubscribedToTopic.code()).await;
+        request.member_epoch = -1;
+        assert_eq!(self.client.call_at(version, &request).await.expect(ANSWERED).member_epoch, -1);
+        assert_eq!(self.delete().await, 0);
     }
 
     async fn journey(&self, port: u16) {

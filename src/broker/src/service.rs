@@ -51,6 +51,8 @@ pub const SERVED: &[ApiKey] = &[
     ApiKey::SyncGroup,
     ApiKey::Heartbeat,
     ApiKey::LeaveGroup,
+    ApiKey::ConsumerGroupHeartbeat,
+    ApiKey::ConsumerGroupDescribe,
     ApiKey::OffsetCommit,
     ApiKey::OffsetFetch,
     ApiKey::OffsetDelete,
@@ -166,6 +168,10 @@ impl BrokerService {
             ApiKey::SyncGroup => handler::sync_group::handle(broker, request).await,
             ApiKey::Heartbeat => handler::heartbeat::handle(broker, request).await,
             ApiKey::LeaveGroup => handler::leave_group::handle(broker, request).await,
+            ApiKey::ConsumerGroupHeartbeat => {
+                handler::consumer_group_heartbeat::handle(broker, request).await
+            }
+            ApiKey::ConsumerGroupDescribe => handler::consumer_group_describe::handle(broker, request).await,
             ApiKey::OffsetCommit => handler::offset_commit::handle(broker, request).await,
             ApiKey::OffsetFetch => handler::offset_fetch::handle(broker, request).await,
             ApiKey::OffsetDelete => handler::offset_delete::handle(broker, request).await,

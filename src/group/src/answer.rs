@@ -49,6 +49,10 @@ impl Groups {
             Request::LeaveGroup { version, request } => {
                 Reply::LeaveGroup(self.leave(version, request, now, outcome))
             }
+            Request::ConsumerHeartbeat { caller, entropy, request } => {
+                Reply::ConsumerHeartbeat(self.consumer_heartbeat(&caller, entropy, request, now, outcome))
+            }
+            Request::DescribeConsumer(group_id) => Reply::DescribeConsumer(self.describe_consumer(group_id)),
             Request::OffsetCommit { version, request } => {
                 Reply::OffsetCommit(self.commit(version, &request, now, outcome))
             }
@@ -87,10 +91,7 @@ impl Groups {
         }
         remove_duplicates(&mut join.request);
         let group_id = join.request.group_id.clone();
-        if !self.groups.contains_key(&group_id) {
-            let id = group_id.detached();
-            self.groups.insert(id.clone(), Box::new(Group::new(id)));
-        }
+        self.group_mut(&group_id);
         self.with_group(&group_id, now, outcome, |group, turn| group.join(turn, join));
     }
 
@@ -115,7 +116,13 @@ impl Groups {
             true => ErrorCode::InvalidGroupId,
             false => ErrorCode::UnknownMemberId,
         };
-        let sync = |group: &mut Group, turn: &mut Turn<'_>| group.classic.sync(turn, token, request);
+        let sync = |group: &mut Group, turn: &mut Turn<'_>| match group.consumer() {
+            Some(group) => {
+                let reply = group.classic_sync(turn, request).unwrap_or_else(sync_error);
+                turn.reply(token, reply);
+            }
+            None => group.classic.sync(turn, token, request),
+        };
         if self.with_group(&group_id, now, outcome, sync).is_none() {
             outcome.replies.push((token, sync_error(error)));
         }
@@ -127,7 +134,7 @@ impl Groups {
         now: Now,
         outcome: &mut GroupsOutcome,
     ) -> HeartbeatResponse {
-        let heartbeat = |group: &mut Group, turn: &mut Turn<'_>| group.classic.heartbeat(turn, request);
+        let heartbeat = |group: &mut Group, turn: &mut Turn<'_>| group.heartbeat(turn, request);
         let result = match request.group_id.as_bytes().is_empty() {
             true => Err(ErrorCode::InvalidGroupId),
             false => self
@@ -152,7 +159,10 @@ impl Groups {
             SEVERAL_MEMBERS_SINCE.. => request.members,
             _ => vec![MemberIdentity { member_id: request.member_id, ..MemberIdentity::default() }],
         };
-        let leave = |group: &mut Group, turn: &mut Turn<'_>| group.classic.leave(turn, &members);
+        let leave = |group: &mut Group, turn: &mut Turn<'_>| match group.consumer() {
+            Some(group) => group.classic_leave(turn, &members),
+            None => group.classic.leave(turn, &members),
+        };
         let results = self.with_group(&request.group_id, now, outcome, leave);
         let results = results.unwrap_or_else(|| {
             members.iter().map(|member| left_result(member, Some(ErrorCode::UnknownMemberId))).collect()
@@ -179,13 +189,15 @@ impl Groups {
             let mut turn = Turn {
                 group_id: &request.group_id,
                 settings: &self.settings,
+                cluster: &*self.cluster,
                 now,
                 has_offsets: false,
                 outcome,
             };
             return commit(&mut turn, request);
         }
-        let commit = |group: &mut Group, turn: &mut Turn<'_>| match group.check_commit(turn, request) {
+        let commit = |group: &mut Group, turn: &mut Turn<'_>| match group.check_commit(turn, request, version)
+        {
             Ok(()) => commit(turn, request),
             Err(code) => refused_commit(request, code),
         };
@@ -207,6 +219,7 @@ impl Groups {
             let mut turn = Turn {
                 group_id: &request.group_id,
                 settings: &self.settings,
+                cluster: &*self.cluster,
                 now,
                 has_offsets: false,
                 outcome,
@@ -224,6 +237,15 @@ impl Groups {
 
     fn fetch(&self, request: &OffsetFetchRequestGroup, require_stable: bool) -> OffsetFetchResponseGroup {
         let group = self.groups.get(&request.group_id).filter(|group| !group.is_share());
+        // administrators and consumers outside of groups name no member
+        if let Some(typed) = group.and_then(|group| group.typed.as_ref())
+            && let member_id = request.member_id.clone().unwrap_or_default()
+            && (!member_id.is_empty() || request.member_epoch >= 0)
+            && let Err(code) = typed.check_fetch(&member_id, request.member_epoch)
+        {
+            let (group_id, error_code) = (request.group_id.clone(), code.code());
+            return OffsetFetchResponseGroup { group_id, error_code, ..Default::default() };
+        }
         match group {
             Some(group) => group.offsets.fetch(request, require_stable),
             None => Offsets::default().fetch(request, require_stable),
@@ -252,15 +274,21 @@ impl Groups {
     fn delete_topics(&mut self, topics: &[(TopicName, TopicId)], now: Now, outcome: &mut GroupsOutcome) {
         let topics: BTreeMap<Str, TopicId> = topics.iter().map(|(name, id)| (Str::from(name), *id)).collect();
         for group in self.groups.values() {
-            let mut turn =
-                Turn { group_id: &group.id, settings: &self.settings, now, has_offsets: true, outcome };
+            let mut turn = Turn {
+                group_id: &group.id,
+                settings: &self.settings,
+                cluster: &*self.cluster,
+                now,
+                has_offsets: true,
+                outcome,
+            };
             group.offsets.delete_topics(&mut turn, &topics);
         }
     }
 
     fn describe(&self, version: i16, group_id: &Str) -> DescribedGroup {
         match self.groups.get(group_id) {
-            Some(group) if group.foreign.is_none() => group.described(),
+            Some(group) if group.typed.is_none() => group.described(),
             found => {
                 let problem = if found.is_some() { "is not a classic group" } else { "not found" };
                 let mut absent = DescribedGroup {

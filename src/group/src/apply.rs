@@ -8,10 +8,11 @@ use milena_wire::messages::offset_commit_value::OffsetCommitValue;
 
 use crate::Record;
 use crate::classic::Classic;
-use crate::foreign::{Foreign, ForeignRecord};
+use crate::foreign::{Subject, TypedRecord};
 use crate::group::Group;
 use crate::groups::Groups;
 use crate::offsets::{Committed, from_legacy};
+use crate::typed::Typed;
 
 impl Groups {
     /// Changes the hard state.
@@ -39,8 +40,10 @@ impl Groups {
             GroupRecord::GroupMetadata(key, Some(value)) => {
                 let group = self.group_mut(&key.group);
                 // a group of another type was converted
-                group.foreign = None;
-                group.classic.apply(value);
+                group.typed = None;
+                if !std::mem::take(&mut group.is_downgrading) {
+                    group.classic.apply(value);
+                }
             }
             GroupRecord::GroupMetadata(key, None) => {
                 if let Some(group) = self.groups.get_mut(&key.group) {
@@ -48,14 +51,30 @@ impl Groups {
                     self.forget_if_unused(&key.group);
                 }
             }
-            other => {
-                if let Some(record) = ForeignRecord::of(other) {
-                    let group_id = record.group_id;
-                    Foreign::apply(&mut self.group_mut(group_id).foreign, record);
-                    self.forget_if_unused(group_id);
-                }
+            other => self.apply_typed(other),
+        }
+    }
+
+    fn apply_typed(&mut self, record: &GroupRecord) {
+        let Some(TypedRecord { group_id, group_type, key, is_tombstone }) = TypedRecord::of(record) else {
+            return;
+        };
+        let ends_group = is_tombstone && key.subject == Subject::Group;
+        if self.is_active && !ends_group {
+            // the decision has changed the group already
+            return;
+        }
+        let group = self.group_mut(group_id);
+        match group.typed.as_mut().filter(|typed| typed.group_type() == group_type) {
+            Some(_) if ends_group => group.typed = None,
+            Some(typed) => typed.load(record),
+            None if is_tombstone => {}
+            None => {
+                group.classic = Classic::default();
+                group.typed.insert(Box::new(Typed::new(group_type))).load(record);
             }
         }
+        self.forget_if_unused(group_id);
     }
 
     fn apply_offset(
@@ -101,7 +120,7 @@ impl Groups {
     }
 
     /// The group, which is created if it does not exist.
-    fn group_mut(&mut self, group_id: &Str) -> &mut Group {
+    pub(crate) fn group_mut(&mut self, group_id: &Str) -> &mut Group {
         if !self.groups.contains_key(group_id) {
             let group_id = group_id.detached();
             self.groups.insert(group_id.clone(), Box::new(Group::new(group_id)));

@@ -1,8 +1,7 @@
-//! Groups of types that this coordinator does not serve yet: consumer (KIP-848), share (KIP-932) and streams
-//! (KIP-1071) groups. Their records stay in the log as they are. In memory are only their keys, so that an
-//! empty group can be deleted.
+//! Tells which group a record is about, and keeps groups of types that this coordinator does not serve. Their records
+//! stay in the log as they are. In memory are only their keys.
 
-use milena_types::ErrorCode;
+use milena_types::{ErrorCode, Instant};
 use milena_wire::group_record::GroupRecord;
 use milena_wire::messages::consumer_group_current_member_assignment_key::ConsumerGroupCurrentMemberAssignmentKey;
 use milena_wire::messages::consumer_group_member_metadata_key::ConsumerGroupMemberMetadataKey;
@@ -11,6 +10,7 @@ use milena_wire::messages::consumer_group_partition_metadata_key::ConsumerGroupP
 use milena_wire::messages::consumer_group_regular_expression_key::ConsumerGroupRegularExpressionKey;
 use milena_wire::messages::consumer_group_target_assignment_member_key::ConsumerGroupTargetAssignmentMemberKey;
 use milena_wire::messages::consumer_group_target_assignment_metadata_key::ConsumerGroupTargetAssignmentMetadataKey;
+use milena_wire::messages::offset_commit_request::OffsetCommitRequest;
 use milena_wire::messages::share_group_current_member_assignment_key::ShareGroupCurrentMemberAssignmentKey;
 use milena_wire::messages::share_group_member_metadata_key::ShareGroupMemberMetadataKey;
 use milena_wire::messages::share_group_metadata_key::ShareGroupMetadataKey;
@@ -25,27 +25,10 @@ use milena_wire::messages::streams_group_target_assignment_metadata_key::Streams
 use milena_wire::messages::streams_group_topology_key::StreamsGroupTopologyKey;
 use milena_wire::{Record as _, Str};
 
-use crate::classic::Subscriptions;
+use crate::classic::{NEVER, Subscriptions};
 use crate::flat_map::FlatMap;
-
-/// The types of groups beside the classic one.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum ForeignType {
-    Consumer,
-    Share,
-    Streams,
-}
-
-impl ForeignType {
-    /// Kafka's name of the type, which is also that of its protocol.
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            ForeignType::Consumer => "consumer",
-            ForeignType::Share => "share",
-            ForeignType::Streams => "streams",
-        }
-    }
-}
+use crate::turn::Turn;
+use crate::typed::{CommitKind, GroupType, Membership};
 
 /// What a record says about a group. In this order, Kafka accepts their tombstones.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -61,17 +44,17 @@ pub(crate) enum Subject {
 /// The key of a record, without the group.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) struct Key {
-    subject: Subject,
+    pub subject: Subject,
     record_type: i16,
     /// The member id or the regular expression; empty in records about the whole group.
     name: Str,
 }
 
-/// A record of a foreign group.
+/// A record of a group that is not a classic one.
 #[derive(Debug)]
-pub(crate) struct ForeignRecord<'a> {
+pub(crate) struct TypedRecord<'a> {
     pub group_id: &'a Str,
-    pub group_type: ForeignType,
+    pub group_type: GroupType,
     pub key: Key,
     pub is_tombstone: bool,
 }
@@ -79,74 +62,76 @@ pub(crate) struct ForeignRecord<'a> {
 /// A group of a type that is not served yet.
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) struct Foreign {
-    pub group_type: ForeignType,
+    pub group_type: GroupType,
     keys: FlatMap<Key, ()>,
 }
 
 impl Foreign {
-    /// Takes a record of a group, which may create or delete it.
-    pub(crate) fn apply(group: &mut Option<Box<Foreign>>, record: ForeignRecord<'_>) {
-        let ForeignRecord { group_type, key, is_tombstone, .. } = record;
-        let is_known = group.as_ref().is_some_and(|group| group.group_type == group_type);
-        if is_tombstone {
-            if let Some(known) = group.as_mut().filter(|_| is_known) {
-                known.keys.remove(&key);
-                if known.keys.is_empty() {
-                    *group = None;
-                }
-            }
-            return;
-        }
-        if !is_known {
-            *group = None;
-        }
-        let known = group.get_or_insert_with(|| Box::new(Foreign { group_type, keys: FlatMap::default() }));
-        known.keys.get_or_default(&key, |key| Key { name: key.name.detached(), ..key.clone() });
+    pub(crate) fn new(group_type: GroupType) -> Foreign {
+        Foreign { group_type, keys: FlatMap::default() }
+    }
+}
+
+impl Membership for Foreign {
+    fn group_type(&self) -> GroupType {
+        self.group_type
     }
 
-    pub(crate) fn has_members(&self) -> bool {
+    fn state(&self) -> &'static str {
+        if self.has_members() { "Stable" } else { "Empty" }
+    }
+
+    fn has_members(&self) -> bool {
         self.keys.keys().any(|key| key.subject == Subject::Member)
     }
 
-    /// Whether clients of the classic protocol can take over the group's id. The state of share groups is
-    /// also in another topic.
-    pub(crate) fn can_become_classic(&self) -> bool {
-        self.group_type != ForeignType::Share && !self.has_members()
+    fn load(&mut self, record: &GroupRecord) {
+        let Some(TypedRecord { key, is_tombstone, .. }) = TypedRecord::of(record) else { return };
+        match is_tombstone {
+            true => self.keys.remove(&key),
+            false => self.keys.insert(Key { name: key.name.detached(), ..key }, ()),
+        };
     }
 
-    /// The error for a commit. Members cannot be checked, and must not overwrite what others have committed.
-    pub(crate) fn check_commit(&self, generation: i32) -> Result<(), ErrorCode> {
-        match self.group_type {
-            ForeignType::Share => Err(ErrorCode::GroupIdNotFound),
-            _ if generation < 0 && !self.has_members() => Ok(()),
-            _ => Err(ErrorCode::UnknownMemberId),
-        }
+    fn activate(&mut self, _: &mut Turn<'_>) {}
+
+    fn next_check(&self) -> Instant {
+        NEVER
     }
 
-    /// The topics whose offsets the group needs, or the error for their deletion.
-    pub(crate) fn subscriptions(&self) -> Result<Subscriptions, ErrorCode> {
-        match self.group_type {
-            ForeignType::Share => Err(ErrorCode::GroupIdNotFound),
-            _ if self.has_members() => Ok(Subscriptions::Unknown),
-            _ => Ok(Subscriptions::Known(FlatMap::default())),
-        }
+    fn expire(&mut self, _: &mut Turn<'_>) {}
+
+    /// Members cannot be checked, and must not overwrite what others have committed.
+    fn check_commit(&self, _: &OffsetCommitRequest, _: CommitKind) -> Result<(), ErrorCode> {
+        Err(ErrorCode::UnknownMemberId)
     }
 
-    /// The records that delete the group.
-    pub(crate) fn tombstones(&self, group_id: &Str) -> impl Iterator<Item = GroupRecord> {
-        self.keys.keys().filter_map(|key| key.tombstone(group_id))
+    fn check_fetch(&self, _: &Str, _: i32) -> Result<(), ErrorCode> {
+        Ok(())
+    }
+
+    fn subscriptions(&self) -> Subscriptions {
+        if self.has_members() { Subscriptions::Unknown } else { Subscriptions::Known(FlatMap::default()) }
+    }
+
+    fn tombstones(&self, group_id: &Str) -> Vec<GroupRecord> {
+        self.keys.keys().filter_map(|key| key.tombstone(group_id)).collect()
+    }
+
+    fn check(&self) -> Result<(), String> {
+        Ok(())
     }
 }
 
 macro_rules! records {
     ($($group_type:ident $subject:ident $record:ident($key:ident $(. $name:ident)?);)*) => {
-        impl ForeignRecord<'_> {
+        impl TypedRecord<'_> {
             /// Reads the key. `None` for records of classic groups and for offsets.
-            pub(crate) fn of(record: &GroupRecord) -> Option<ForeignRecord<'_>> {
+            pub(crate) fn of(record: &GroupRecord) -> Option<TypedRecord<'_>> {
                 match record {
-                    $(GroupRecord::$record(key, value) => Some(ForeignRecord {
+                    $(GroupRecord::$record(key, value) => Some(TypedRecord {
                         group_id: &key.group_id,
-                        group_type: ForeignType::$group_type,
+                        group_type: GroupType::$group_type,
                         key: Key {
                             subject: Subject::$subject,
                             record_type: $key::TYPE,

@@ -6,9 +6,9 @@ use milena_wire::messages::describe_groups_response::{DescribedGroup, DescribedG
 use milena_wire::messages::list_groups_response::ListedGroup;
 
 use crate::classic::{Classic, Join, NEVER, Phase, join_error};
-use crate::foreign::{Foreign, ForeignType};
 use crate::offsets::{Offsets, group_tombstone};
 use crate::turn::Turn;
+use crate::typed::{GroupType, Membership, Typed};
 
 /// A group. Clients that only commit offsets have one without members.
 #[derive(Clone, Debug)]
@@ -16,7 +16,9 @@ pub(crate) struct Group {
     pub id: Str,
     pub classic: Classic,
     /// The group, if it is of another type than the classic one.
-    pub foreign: Option<Box<Foreign>>,
+    pub typed: Option<Box<Typed>>,
+    /// Whether `classic` is ahead of the record that makes the group a classic one, which is about to be applied.
+    pub is_downgrading: bool,
     pub offsets: Offsets,
     /// When the index of deadlines lists the group.
     pub listed_at: Instant,
@@ -28,7 +30,8 @@ impl Group {
         Group {
             id,
             classic: Classic::default(),
-            foreign: None,
+            typed: None,
+            is_downgrading: false,
             offsets: Offsets::default(),
             listed_at: NEVER,
         }
@@ -36,12 +39,12 @@ impl Group {
 
     /// Whether the group can be forgotten.
     pub(crate) fn is_unused(&self) -> bool {
-        self.foreign.is_none() && self.offsets.is_empty() && self.classic.is_unused()
+        self.typed.is_none() && self.offsets.is_empty() && self.classic.is_unused()
     }
 
     /// Whether the group is a share group, which has no offsets.
     pub(crate) fn is_share(&self) -> bool {
-        self.foreign.as_ref().is_some_and(|foreign| foreign.group_type == ForeignType::Share)
+        self.typed.as_ref().is_some_and(|typed| typed.group_type() == GroupType::Share)
     }
 
     /// The offsets of the group in open transactions, with their producers.
@@ -50,29 +53,65 @@ impl Group {
         pending.map(|(topic, partition, producer)| (*producer, (self.id.clone(), topic.clone(), *partition)))
     }
 
+    /// No deadline of the group is earlier.
+    pub(crate) fn next_check(&self) -> Instant {
+        self.classic.next_check.min(self.typed.as_ref().map_or(NEVER, |typed| typed.next_check()))
+    }
+
+    /// Does what is due.
+    pub(crate) fn expire(&mut self, turn: &mut Turn<'_>) {
+        self.classic.expire(turn);
+        if let Some(typed) = &mut self.typed {
+            typed.expire(turn);
+        }
+    }
+
+    /// Checks the invariants. Returns the first contradiction.
+    pub(crate) fn check(&self) -> Result<(), String> {
+        self.classic.check()?;
+        self.typed.as_ref().map_or(Ok(()), |typed| typed.check())
+    }
+
+    /// Makes an empty classic group one of `group_type`, with the same offsets. Returns whether the group has that type
+    /// afterwards.
+    pub(crate) fn convert_empty(&mut self, turn: &mut Turn<'_>, group_type: GroupType) -> bool {
+        if self.typed.is_none() && self.classic.is_empty() {
+            if std::mem::take(&mut self.classic).is_recorded {
+                turn.write(group_tombstone(turn));
+            }
+            self.typed = Some(Box::new(Typed::new(group_type)));
+        }
+        self.typed.as_ref().is_some_and(|typed| typed.group_type() == group_type)
+    }
+
     /// Handles a JoinGroup request. An empty group of another type becomes a classic one.
     pub(crate) fn join(&mut self, turn: &mut Turn<'_>, join: Join) {
-        if self.foreign.as_ref().is_some_and(|foreign| !foreign.can_become_classic()) {
+        if let Some(group) = self.consumer().filter(|group| group.has_members()) {
+            let reply = group.classic_join(turn, &join);
+            return turn
+                .reply(join.token, reply.unwrap_or_else(|code| join_error(&join.request.member_id, code)));
+        }
+        if self.typed.as_ref().is_some_and(|typed| !typed.is_replaceable()) {
             return turn.reply(join.token, join_error(&Str::new(), ErrorCode::InconsistentGroupProtocol));
         }
         self.classic.join(turn, join);
-        if let Some(foreign) = self.foreign.as_ref().filter(|_| !self.classic.is_empty()) {
-            foreign.tombstones(&self.id).for_each(|tombstone| turn.write(tombstone));
+        if let Some(typed) = self.typed.as_ref().filter(|_| !self.classic.is_empty()) {
+            typed.delete(turn);
         }
     }
 
     /// Deletes the group with its offsets, unless it has members.
     pub(crate) fn delete(&self, turn: &mut Turn<'_>) -> Result<(), ErrorCode> {
-        match &self.foreign {
-            Some(foreign) if foreign.has_members() => return Err(ErrorCode::NonEmptyGroup),
+        match &self.typed {
+            Some(typed) if typed.has_members() => return Err(ErrorCode::NonEmptyGroup),
             // their state in another topic must be deleted first
-            Some(foreign) if !foreign.can_become_classic() => return Err(ErrorCode::UnsupportedVersion),
+            Some(typed) if !typed.is_replaceable() => return Err(ErrorCode::UnsupportedVersion),
             None if !self.classic.is_empty() => return Err(ErrorCode::NonEmptyGroup),
             _ => {}
         }
         self.offsets.delete_all(turn);
-        match &self.foreign {
-            Some(foreign) => foreign.tombstones(&self.id).for_each(|tombstone| turn.write(tombstone)),
+        match &self.typed {
+            Some(typed) => typed.delete(turn),
             None => turn.write(group_tombstone(turn)),
         }
         Ok(())
@@ -80,8 +119,8 @@ impl Group {
 
     /// The group in a list.
     pub(crate) fn listed(&self) -> ListedGroup {
-        let protocol_type = match &self.foreign {
-            Some(foreign) => Str::from(foreign.group_type.name()),
+        let protocol_type = match &self.typed {
+            Some(typed) => Str::from(typed.group_type().name()),
             None => self.classic.protocol_type.clone().unwrap_or_default(),
         };
         ListedGroup {
@@ -95,16 +134,15 @@ impl Group {
 
     /// Kafka's name of the state.
     pub(crate) fn state(&self) -> &'static str {
-        match &self.foreign {
-            Some(foreign) if foreign.has_members() => "Stable",
-            Some(_) => "Empty",
+        match &self.typed {
+            Some(typed) => typed.state(),
             None => self.classic.state(),
         }
     }
 
     /// Kafka's name of the type.
     pub(crate) fn type_name(&self) -> &'static str {
-        self.foreign.as_ref().map_or("classic", |foreign| foreign.group_type.name())
+        self.typed.as_ref().map_or("classic", |typed| typed.group_type().name())
     }
 
     /// Describes a classic group.

@@ -1,6 +1,7 @@
 //! The groups of one partition of `__consumer_offsets`, and when each of them has something to do.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use milena_machine::{Decide, Now, Outcome};
@@ -11,7 +12,7 @@ use milena_wire::Str;
 use crate::classic::NEVER;
 use crate::group::Group;
 use crate::turn::{GroupsOutcome, Token, Turn};
-use crate::{Record, Reply, Request, Settings};
+use crate::{Cluster, FixedCluster, Record, Reply, Request, Settings};
 
 /// The most groups whose deadlines, or whose offsets, are checked at once. Requests are served in between.
 const CHECKED_GROUPS_MAX: usize = 1000;
@@ -32,6 +33,11 @@ type TransactionalOffset = (Str, Str, i32);
 #[derive(Clone, Debug)]
 pub struct Groups {
     pub(crate) settings: Settings,
+    pub(crate) cluster: Arc<dyn Cluster>,
+    /// Stands in for the cluster between decisions.
+    empty_cluster: Arc<dyn Cluster>,
+    /// Whether the log is loaded.
+    pub(crate) is_active: bool,
     pub(crate) groups: BTreeMap<Str, Box<Group>>,
     /// The groups in the order in which their deadlines must be checked.
     deadlines: BTreeSet<(Instant, Str)>,
@@ -48,8 +54,12 @@ pub struct Groups {
 impl Groups {
     /// No groups.
     pub fn new(settings: Settings) -> Groups {
+        let empty_cluster: Arc<dyn Cluster> = Arc::new(FixedCluster::default());
         Groups {
             settings,
+            cluster: empty_cluster.clone(),
+            empty_cluster,
+            is_active: false,
             groups: BTreeMap::new(),
             deadlines: BTreeSet::new(),
             transactions: BTreeMap::new(),
@@ -59,14 +69,31 @@ impl Groups {
         }
     }
 
+    /// Sets the metadata for the following decisions. `None` releases them, so that an idle coordinator does not keep
+    /// old metadata in memory.
+    pub fn set_cluster(&mut self, cluster: Option<Arc<dyn Cluster>>) {
+        self.cluster = cluster.unwrap_or_else(|| self.empty_cluster.clone());
+    }
+
     /// Begins to serve requests. All members get a full session, since their heartbeats went to another
     /// broker.
     pub fn activate(&mut self, now: Now) -> GroupsOutcome {
         let mut outcome = Outcome::nothing();
         self.expiry_at = now.monotonic.after(self.settings.offsets_retention_check_interval);
+        self.is_active = true;
         let mut too_large = Vec::new();
         for group in self.groups.values_mut() {
             group.classic.renew_all_sessions(now.monotonic);
+            if let Some(typed) = &mut group.typed {
+                typed.activate(&mut Turn {
+                    group_id: &group.id,
+                    settings: &self.settings,
+                    cluster: &*self.cluster,
+                    now,
+                    has_offsets: !group.offsets.is_empty(),
+                    outcome: &mut outcome,
+                });
+            }
             list_deadline(&mut self.deadlines, group);
             if group.classic.members().len() > self.settings.max_size {
                 too_large.push(group.id.clone());
@@ -89,11 +116,13 @@ impl Groups {
             | Request::OffsetFetch { .. }
             | Request::OffsetDelete(_)
             | Request::DescribeGroup { .. }
+            | Request::DescribeConsumer(_)
             | Request::ListGroups(_)
             | Request::DeleteGroup(_)
             | Request::TopicsDeleted(_) => true,
             Request::JoinGroup { .. }
             | Request::SyncGroup(_)
+            | Request::ConsumerHeartbeat { .. }
             | Request::Heartbeat(_)
             | Request::LeaveGroup { .. } => false,
         }
@@ -112,12 +141,13 @@ impl Groups {
         let mut turn = Turn {
             group_id: &id,
             settings: &self.settings,
+            cluster: &*self.cluster,
             now,
             has_offsets: !group.offsets.is_empty(),
             outcome,
         };
         let result = decide(group, &mut turn);
-        expensive!(group.classic.check().is_ok(), "{:?}", group.classic.check());
+        expensive!(group.check().is_ok(), "{:?}", group.check());
         list_deadline(&mut self.deadlines, group);
         self.forget_if_unused(group_id);
         Some(result)
@@ -127,8 +157,8 @@ impl Groups {
     /// proportion to the whole state, so it is for tests and the simulator.
     pub fn check(&self) -> Result<(), String> {
         for group in self.groups.values() {
-            group.classic.check()?;
-            let is_listed = group.listed_at <= group.classic.next_check
+            group.check()?;
+            let is_listed = group.listed_at <= group.next_check()
                 && (group.listed_at == NEVER
                     || self.deadlines.contains(&(group.listed_at, group.id.clone())));
             if !is_listed || group.is_unused() {
@@ -161,7 +191,7 @@ impl Groups {
             match self.deadlines.first() {
                 Some((at, group_id)) if *at <= now.monotonic => {
                     let group_id = group_id.clone();
-                    self.with_group(&group_id, now, outcome, |group, turn| group.classic.expire(turn));
+                    self.with_group(&group_id, now, outcome, |group, turn| group.expire(turn));
                 }
                 _ => return,
             }
@@ -176,6 +206,7 @@ impl Groups {
             let mut turn = Turn {
                 group_id: &group.id,
                 settings: &self.settings,
+                cluster: &*self.cluster,
                 now,
                 has_offsets: !group.offsets.is_empty(),
                 outcome,
@@ -194,7 +225,7 @@ impl Groups {
 
 /// Corrects the entry of `group` in the index of deadlines.
 fn list_deadline(deadlines: &mut BTreeSet<(Instant, Str)>, group: &mut Group) {
-    let at = group.classic.next_check;
+    let at = group.next_check();
     if at != group.listed_at {
         deadlines.remove(&(group.listed_at, group.id.clone()));
         if at != NEVER {

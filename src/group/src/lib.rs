@@ -9,6 +9,8 @@
 mod answer;
 mod apply;
 mod classic;
+mod cluster;
+mod consumer;
 mod flat_map;
 mod foreign;
 mod group;
@@ -22,7 +24,9 @@ mod subscription;
 mod tests;
 mod text;
 mod turn;
+mod typed;
 
+pub use cluster::{Cluster, FixedCluster, TopicInfo};
 pub use groups::Groups;
 pub use record::{Record, Transaction};
 pub use request::{Caller, Reply, Request};

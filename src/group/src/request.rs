@@ -2,6 +2,9 @@
 
 use milena_types::{TopicId, TopicName};
 use milena_wire::Str;
+use milena_wire::messages::consumer_group_describe_response::DescribedGroup as DescribedConsumerGroup;
+use milena_wire::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
+use milena_wire::messages::consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse;
 use milena_wire::messages::delete_groups_response::DeletableGroupResult;
 use milena_wire::messages::describe_groups_response::DescribedGroup;
 use milena_wire::messages::heartbeat_request::HeartbeatRequest;
@@ -60,6 +63,17 @@ pub enum Request {
         /// The request.
         request: LeaveGroupRequest,
     },
+    /// Joins, stays in or leaves a consumer group (KIP-848).
+    ConsumerHeartbeat {
+        /// The client.
+        caller: Caller,
+        /// Randomness for the id of a new member.
+        entropy: [u64; 2],
+        /// The request.
+        request: ConsumerGroupHeartbeatRequest,
+    },
+    /// Describes one consumer group.
+    DescribeConsumer(Str),
     /// Commits offsets.
     OffsetCommit {
         /// The version of the request.
@@ -119,6 +133,10 @@ pub enum Reply {
     Heartbeat(HeartbeatResponse),
     /// To [`Request::LeaveGroup`].
     LeaveGroup(LeaveGroupResponse),
+    /// To [`Request::ConsumerHeartbeat`].
+    ConsumerHeartbeat(ConsumerGroupHeartbeatResponse),
+    /// To [`Request::DescribeConsumer`].
+    DescribeConsumer(DescribedConsumerGroup),
     /// To [`Request::OffsetCommit`] and [`Request::TransactionalCommit`].
     OffsetCommit(OffsetCommitResponse),
     /// To [`Request::OffsetFetch`].

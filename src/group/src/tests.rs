@@ -2,11 +2,13 @@
 //! requests, records and times.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use milena_machine::{Decide, Now};
 use milena_types::{Instant, Offset, Timestamp};
+use milena_wire::group_record::GroupRecord;
 use milena_wire::messages::consumer_protocol_subscription::ConsumerProtocolSubscription;
 use milena_wire::messages::heartbeat_request::HeartbeatRequest;
 use milena_wire::messages::heartbeat_response::HeartbeatResponse;
@@ -15,15 +17,16 @@ use milena_wire::messages::sync_group_request::{SyncGroupRequest, SyncGroupReque
 use milena_wire::{Str, encode};
 
 use crate::classic::Phase;
-use crate::foreign::Foreign;
 use crate::offsets::Offsets;
-use crate::{Caller, Groups, GroupsOutcome, Record, Reply, Request, Settings, Token};
+use crate::{Caller, FixedCluster, Groups, GroupsOutcome, Record, Reply, Request, Settings, Token};
 
 mod administration;
 mod any_input;
+mod consumer_groups;
 mod foreign_groups;
 mod joining;
 mod limits;
+mod migration;
 mod offsets;
 mod random;
 mod records;
@@ -47,6 +50,7 @@ const SETTINGS: Settings = Settings {
 struct World {
     settings: Settings,
     groups: Groups,
+    cluster: FixedCluster,
     log: Vec<Record>,
     now: Now,
     next_token: Token,
@@ -65,6 +69,7 @@ impl World {
         let mut world = World {
             settings,
             groups: Groups::new(settings),
+            cluster: FixedCluster::default(),
             log,
             now: Now { monotonic: Instant(1_000_000_000), wall: Timestamp(1_700_000_000_000) },
             next_token: 0,
@@ -125,9 +130,17 @@ impl World {
         self.now = Now { monotonic, wall: Timestamp(start + (monotonic.0 / 1_000_000) as i64) };
     }
 
+    /// Publishes new metadata.
+    fn change_cluster(&mut self, change: impl FnOnce(&mut FixedCluster)) {
+        change(&mut self.cluster);
+        self.cluster.version += 1;
+        self.groups.set_cluster(Some(Arc::new(self.cluster.clone())));
+    }
+
     /// Another broker takes over: it has the log, and no soft state.
     fn fail_over(&mut self) {
         self.groups = replay(self.settings, &self.log);
+        self.change_cluster(|_| {});
         let outcome = self.groups.activate(self.now);
         self.take(outcome);
     }
@@ -147,8 +160,8 @@ fn replay(settings: Settings, log: &[Record]) -> Groups {
     groups
 }
 
-/// Each group: what the log says about its members, its other type, and its offsets.
-type HardState = BTreeMap<Str, (Option<String>, Option<Box<Foreign>>, Offsets)>;
+/// Each group: what the log says about its members, the keys of its other type, and its offsets.
+type HardState = BTreeMap<Str, (Option<String>, Option<Vec<GroupRecord>>, Offsets)>;
 
 fn hard_state(groups: &Groups) -> HardState {
     let groups = groups.groups.values().map(|group| {
@@ -168,7 +181,10 @@ fn hard_state(groups: &Groups) -> HardState {
             members.collect::<Vec<_>>()
         );
         let described = (is_settled && classic.is_recorded).then_some(described);
-        (group.id.clone(), (described, group.foreign.clone(), group.offsets.clone()))
+        (
+            group.id.clone(),
+            (described, group.typed.as_ref().map(|typed| typed.tombstones(&group.id)), group.offsets.clone()),
+        )
     });
     groups.collect()
 }

@@ -1,12 +1,15 @@
 //! One decision about one group: its circumstances, and the outcome that it adds to.
 
+use std::sync::Arc;
+
+use milena_config::GroupConfig;
 use milena_machine::{Note, Now, Outcome};
 use milena_types::Instant;
 use milena_wire::Str;
 use milena_wire::group_record::GroupRecord;
 
 use crate::text::Quoted;
-use crate::{Record, Reply, Settings};
+use crate::{Cluster, Record, Reply, Settings};
 
 /// Identifies a request until its reply is sent.
 pub type Token = u64;
@@ -18,6 +21,7 @@ pub type GroupsOutcome = Outcome<Record, Token, Reply, Note>;
 pub(crate) struct Turn<'a> {
     pub group_id: &'a Str,
     pub settings: &'a Settings,
+    pub cluster: &'a dyn Cluster,
     pub now: Now,
     /// Whether the log contains offsets of the group, so that the group must be recorded too.
     pub has_offsets: bool,
@@ -28,6 +32,11 @@ impl Turn<'_> {
     /// The monotonic time.
     pub(crate) fn time(&self) -> Instant {
         self.now.monotonic
+    }
+
+    /// The settings of the group as a consumer or streams group.
+    pub(crate) fn config(&self) -> Arc<GroupConfig> {
+        self.cluster.group_config(self.group_id)
     }
 
     pub(crate) fn reply(&mut self, token: Token, reply: Reply) {

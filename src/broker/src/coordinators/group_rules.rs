@@ -1,5 +1,7 @@
 //! The core of group coordinators, and the format of its records: that of Kafka's `__consumer_offsets`.
 
+use std::sync::Arc;
+
 use milena_batch::EndMarker;
 use milena_config::GroupsConfig;
 use milena_coordinator::{Coordinator, Entry, Outcome, Producer, Rules};
@@ -8,13 +10,16 @@ use milena_machine::{Note, Now};
 use milena_wire::group_record::GroupRecord;
 use milena_wire::{DecodeProblem, KeyValue};
 
+use super::group_core::{ClusterSource, GroupCore};
+
 /// The rules of group coordinators.
 pub(crate) struct GroupRules {
     settings: milena_group::Settings,
+    source: Arc<ClusterSource>,
 }
 
 impl GroupRules {
-    pub(crate) fn new(config: &GroupsConfig) -> GroupRules {
+    pub(crate) fn new(config: &GroupsConfig, source: ClusterSource) -> GroupRules {
         let settings = milena_group::Settings {
             min_session_timeout: config.min_session_timeout,
             max_session_timeout: config.max_session_timeout,
@@ -24,19 +29,19 @@ impl GroupRules {
             offsets_retention: config.offsets_retention,
             offsets_retention_check_interval: config.offsets_retention_check_interval,
         };
-        GroupRules { settings }
+        GroupRules { settings, source: Arc::new(source) }
     }
 }
 
 impl Rules for GroupRules {
-    type Core = Groups;
+    type Core = GroupCore;
 
-    fn new_core(&self) -> Groups {
-        Groups::new(self.settings)
+    fn new_core(&self) -> GroupCore {
+        GroupCore { groups: Groups::new(self.settings), source: self.source.clone() }
     }
 
-    fn activate(&self, core: &mut Groups, now: Now) -> Outcome<GroupRules> {
-        core.activate(now)
+    fn activate(&self, core: &mut GroupCore, now: Now) -> Outcome<GroupRules> {
+        core.with_cluster(|groups| groups.activate(now))
     }
 
     fn only_writes(&self, request: &Request) -> bool {

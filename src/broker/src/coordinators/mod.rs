@@ -2,6 +2,7 @@
 //! leads. They start and stop when new metadata is applied, before it is published.
 
 pub(crate) mod broker_connections;
+mod group_core;
 pub(crate) mod group_rules;
 pub(crate) mod marker_queue;
 pub(crate) mod marker_sender;
@@ -27,6 +28,7 @@ use crate::fetch::purgatory::Purgatory;
 use crate::metadata_view::MetadataView;
 use crate::snapshot::Snapshot;
 use broker_connections::BrokerConnections;
+use group_core::ClusterSource;
 use group_rules::GroupRules;
 use marker_sender::MarkerSender;
 use marker_writer::MarkerWriter;
@@ -117,10 +119,10 @@ impl Coordinators {
 }
 
 fn groups(
-    CoordinatorServices { runtime, config, .. }: &CoordinatorServices<'_>,
+    CoordinatorServices { runtime, config, metadata, .. }: &CoordinatorServices<'_>,
 ) -> TopicCoordinators<GroupRules> {
     let groups = config.server.groups;
-    let rules = Arc::new(GroupRules::new(&groups));
+    let rules = Arc::new(GroupRules::new(&groups, ClusterSource::new(config, metadata)));
     TopicCoordinators {
         runtime: (*runtime).clone(),
         node_id: config.server.node_id,

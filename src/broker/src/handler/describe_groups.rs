@@ -9,12 +9,9 @@ use milena_types::ErrorCode;
 use milena_wire::messages::describe_groups_request::DescribeGroupsRequest;
 use milena_wire::messages::describe_groups_response::{DescribeGroupsResponse, DescribedGroup};
 
-use super::groups::{ask, refusal};
+use super::groups::{GROUP_OPERATIONS, ask, refusal};
 use super::undecodable;
 use crate::broker::Broker;
-
-/// All operations on a group, as bits with the numbers of Kafka's AclOperation. Without an authorizer all are allowed.
-const GROUP_OPERATIONS: i32 = 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11;
 
 /// Answers. Each group is described once, so that a small request cannot cause a large response.
 pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {

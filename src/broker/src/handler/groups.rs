@@ -2,12 +2,30 @@
 
 use std::net::IpAddr;
 
-use milena_group::Request;
+use milena_group::{Caller, Request};
 use milena_types::ErrorCode;
 use milena_wire::Str;
 
 use crate::broker::Broker;
 use crate::coordinators::GroupAnswer;
+
+/// All operations on a group, as bits with the numbers of Kafka's AclOperation. Without an authorizer all are allowed.
+pub(super) const GROUP_OPERATIONS: i32 = 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11;
+
+/// Whether `group.coordinator.rebalance.protocols` lists `protocol`, and the cluster has enabled its `feature`.
+pub(super) async fn is_enabled(broker: &Broker, protocol: &str, feature: &str) -> bool {
+    let protocols = broker.config.server.settings.value("group.coordinator.rebalance.protocols");
+    protocols.list().iter().any(|name| name == protocol) && broker.snapshot().await.image.feature(feature) > 0
+}
+
+/// The client that sent `request`.
+pub(super) fn caller(request: &milena_rpc::Request) -> Caller {
+    Caller {
+        version: request.version,
+        client_id: request.client_id.clone().unwrap_or_default(),
+        client_host: client_host(request.connection.peer.ip()),
+    }
+}
 
 /// Sends a request about `group` to its coordinator. When this returns, the request is sent.
 pub(super) async fn ask(
@@ -25,7 +43,7 @@ pub(super) fn refusal(answer: GroupAnswer) -> i16 {
 }
 
 /// The client's address as Java prints it: `/10.0.0.1`.
-pub(super) fn client_host(address: IpAddr) -> Str {
+fn client_host(address: IpAddr) -> Str {
     Str::from(match address.to_canonical() {
         IpAddr::V4(address) => format!("/{address}"),
         IpAddr::V6(address) => {

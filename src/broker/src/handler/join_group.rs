@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use milena_group::{Caller, Reply as GroupReply, Request as GroupRequest};
+use milena_group::{Reply as GroupReply, Request as GroupRequest};
 use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_wire::messages::join_group_request::JoinGroupRequest;
 use milena_wire::messages::join_group_response::JoinGroupResponse;
 
-use super::groups::{ask, client_host, refusal};
+use super::groups::{ask, caller, refusal};
 use super::undecodable;
 use crate::broker::Broker;
 
@@ -18,11 +18,7 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
         Err(error) => return undecodable(&error),
     };
     let (ticket, member_id) = (request.ticket(), asked.member_id.detached());
-    let caller = Caller {
-        version: request.version,
-        client_id: request.client_id.unwrap_or_default(),
-        client_host: client_host(request.connection.peer.ip()),
-    };
+    let caller = caller(&request);
     let entropy = [broker.runtime.entropy.next_u64(), broker.runtime.entropy.next_u64()];
     let group = asked.group_id.clone();
     let answer = ask(broker, &group, GroupRequest::JoinGroup { caller, entropy, request: asked }).await;

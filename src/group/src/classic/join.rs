@@ -13,7 +13,7 @@ use crate::turn::{Token, Turn};
 use crate::{Caller, Reply};
 
 /// The first version in which a new member must join again with the id that it is given (KIP-394).
-const MEMBER_ID_REQUIRED_SINCE: i16 = 4;
+pub(crate) const MEMBER_ID_REQUIRED_SINCE: i16 = 4;
 
 /// A new member does not send heartbeats, since it does not know its id. It is removed if the rebalance takes
 /// longer.
@@ -196,7 +196,7 @@ impl Classic {
     }
 
     /// An id that no other member has: the name of the client or of its instance, and a random UUID.
-    fn new_member_id(&self, join: &Join) -> Str {
+    pub(crate) fn new_member_id(&self, join: &Join) -> Str {
         let name = join.request.group_instance_id.as_ref().unwrap_or(&join.caller.client_id);
         let end = name.char_indices().nth(MEMBER_ID_PREFIX_MAX).map_or(name.as_bytes().len(), |(end, _)| end);
         let [mut high, low] = join.entropy;

@@ -10,6 +10,7 @@ mod heartbeat;
 mod join;
 mod leave;
 mod member;
+mod migration;
 mod rebalance;
 mod record;
 mod static_member;
@@ -28,7 +29,7 @@ use crate::Reply;
 use crate::flat_map::FlatMap;
 use crate::subscription::subscribed_topics;
 use crate::turn::Turn;
-pub(crate) use join::Join;
+pub(crate) use join::{Join, MEMBER_ID_REQUIRED_SINCE};
 pub(crate) use leave::left_result;
 pub(crate) use member::{Member, NEVER, millis};
 

@@ -12,6 +12,7 @@ use milena_wire::messages::offset_commit_value::OffsetCommitValue;
 use crate::classic::Phase;
 use crate::group::Group;
 use crate::turn::Turn;
+use crate::typed::CommitKind;
 
 /// The first version in which clients know `GROUP_ID_NOT_FOUND`.
 const GROUP_ID_NOT_FOUND_SINCE: i16 = 9;
@@ -31,10 +32,14 @@ impl Group {
         &mut self,
         turn: &Turn<'_>,
         request: &OffsetCommitRequest,
+        version: i16,
     ) -> Result<(), ErrorCode> {
         let generation = request.generation_id_or_member_epoch;
-        if let Some(foreign) = &self.foreign {
-            return foreign.check_commit(generation);
+        match &self.typed {
+            Some(_) if self.is_share() => return Err(ErrorCode::GroupIdNotFound),
+            Some(typed) if generation < 0 && !typed.has_members() => return Ok(()),
+            Some(typed) => return typed.check_commit(request, CommitKind::Plain { version }),
+            None => {}
         }
         let group = &mut self.classic;
         // consumers outside of groups, and administrators

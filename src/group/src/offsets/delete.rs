@@ -41,8 +41,9 @@ impl Group {
 
     /// The topics whose offsets must stay.
     fn deletable_offsets(&self) -> Result<Subscriptions, ErrorCode> {
-        match &self.foreign {
-            Some(foreign) => foreign.subscriptions(),
+        match &self.typed {
+            Some(_) if self.is_share() => Err(ErrorCode::GroupIdNotFound),
+            Some(typed) => Ok(typed.subscriptions()),
             // the coordinator does not know what members other than consumers do
             None if !self.classic.is_empty() && !self.classic.is_consumer() => Err(ErrorCode::NonEmptyGroup),
             None => Ok(self.classic.subscriptions()),

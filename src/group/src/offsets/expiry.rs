@@ -16,13 +16,13 @@ use crate::turn::Turn;
 impl Group {
     /// Deletes expired offsets, and the group if nothing of it is left.
     pub(crate) fn delete_expired(&self, turn: &mut Turn<'_>) {
-        // the rules for other types need their members
-        if self.foreign.is_some() {
+        if self.is_share() || self.delete_expired_offsets(turn) || self.classic.has_pending_members() {
             return;
         }
-        let has_offsets = self.delete_expired_offsets(turn);
-        if !has_offsets && self.classic.is_empty() && !self.classic.has_pending_members() {
-            turn.write(group_tombstone(turn));
+        match &self.typed {
+            Some(typed) if !typed.has_members() => typed.delete(turn),
+            None if self.classic.is_empty() => turn.write(group_tombstone(turn)),
+            _ => {}
         }
     }
 
@@ -44,7 +44,8 @@ impl Group {
         let unused_since = |committed: &Committed| if is_former_group { group.since } else { committed.at };
         let retention = turn.settings.offsets_retention;
         let now = turn.now.wall;
-        let subscriptions = group.subscriptions();
+        let subscriptions =
+            self.typed.as_ref().map_or_else(|| group.subscriptions(), |typed| typed.subscriptions());
         let mut has_offsets = !self.offsets.pending.is_empty();
         for (topic, partitions) in self.offsets.by_topic.iter() {
             let is_subscribed = subscriptions.contains(topic);

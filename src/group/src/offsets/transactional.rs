@@ -7,6 +7,7 @@ use milena_wire::messages::offset_commit_response::OffsetCommitResponse;
 use super::commit;
 use crate::group::Group;
 use crate::turn::Turn;
+use crate::typed::CommitKind;
 use crate::{Record, Transaction};
 
 /// The error for a commit to a group that does not exist. Producers outside of groups create it.
@@ -22,12 +23,20 @@ impl Group {
     /// that a member that was replaced is fenced. Older producers send neither.
     pub(crate) fn check_transactional_commit(&self, request: &OffsetCommitRequest) -> Result<(), ErrorCode> {
         let generation = request.generation_id_or_member_epoch;
-        if let Some(foreign) = &self.foreign {
-            return foreign.check_commit(generation);
+        if self.is_share() {
+            return Err(ErrorCode::GroupIdNotFound);
         }
         let names_member = !request.member_id.as_bytes().is_empty() || request.group_instance_id.is_some();
-        if generation < 0 && (self.classic.is_empty() || !names_member) {
+        let is_empty = self.typed.as_ref().map_or(self.classic.is_empty(), |typed| !typed.has_members());
+        if generation < 0 && (is_empty || !names_member) {
             return Ok(());
+        }
+        if let Some(typed) = &self.typed {
+            // producers know only the error of classic groups
+            return match typed.check_commit(request, CommitKind::Transactional) {
+                Err(ErrorCode::StaleMemberEpoch) => Err(ErrorCode::IllegalGeneration),
+                other => other,
+            };
         }
         self.classic.check_member(&request.member_id, request.group_instance_id.as_ref())?;
         match generation == self.classic.generation {

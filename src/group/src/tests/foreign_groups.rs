@@ -1,4 +1,4 @@
-//! Groups of types that are not served yet: their records and offsets stay.
+//! What groups of other types than the classic one have in common.
 
 use std::time::Duration;
 
@@ -84,14 +84,13 @@ fn listed(world: &mut World) -> Vec<String> {
 }
 
 #[test]
-fn classic_requests_to_a_consumer_group_with_members_are_refused() {
+fn requests_of_strangers_to_a_consumer_group_with_members_are_refused() {
     let mut world = World::with_log(SETTINGS, [&consumer_group()[..], &[member(true)]].concat());
     assert_eq!(listed(&mut world), ["consumer Stable"]);
-    assert_eq!(join(&mut world), Some(ErrorCode::InconsistentGroupProtocol));
-    let beat = HeartbeatRequest { group_id: group_id(), member_id: Str::from("m"), ..Default::default() };
+    let beat = HeartbeatRequest { group_id: group_id(), member_id: Str::from("x"), ..Default::default() };
     let Reply::Heartbeat(response) = world.ask(Request::Heartbeat(beat)) else { panic!("another reply") };
     assert_eq!(response.error_code, ErrorCode::UnknownMemberId as i16);
-    let request = OffsetCommitRequest { member_id: Str::from("m"), ..commit(TOPIC, 5, "") };
+    let request = OffsetCommitRequest { member_id: Str::from("x"), ..commit(TOPIC, 5, "") };
     assert_eq!(commit_error(&mut world, request), ErrorCode::UnknownMemberId as i16);
     let Reply::DeleteGroup(result) = world.ask(Request::DeleteGroup(group_id())) else {
         panic!("another reply")
@@ -104,12 +103,14 @@ fn classic_requests_to_a_consumer_group_with_members_are_refused() {
 }
 
 #[test]
-fn offsets_of_other_types_are_served_and_never_expire() {
+fn an_empty_consumer_group_expires_with_its_last_offset() {
     let mut world = World::with_log(SETTINGS, consumer_group().to_vec());
     assert_eq!(commit_error(&mut world, commit(TOPIC, 5, "")), 0);
-    world.pass(Duration::from_secs(30 * 24 * 3600));
+    world.pass(Duration::from_secs(6 * 24 * 3600));
     assert_eq!(fetched(&mut world, TOPIC).0, 5);
     assert_eq!(listed(&mut world), ["consumer Empty"]);
+    world.pass(Duration::from_secs(2 * 24 * 3600));
+    assert!(world.groups.groups.is_empty());
 }
 
 #[test]

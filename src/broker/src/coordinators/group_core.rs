@@ -1,0 +1,126 @@
+//! Gives each decision of a group coordinator the newest published metadata.
+
+use std::fmt;
+use std::sync::Arc;
+
+use milena_config::GroupConfig;
+use milena_group::{Cluster, Groups, GroupsOutcome, Record, Reply, Request, Token, TopicInfo};
+use milena_machine::{Decide, Note, Now};
+use milena_metadata::{ConfigResource, Topic};
+use milena_types::{Instant, Offset, PartitionIndex, TopicId};
+
+use crate::broker_config::BrokerConfig;
+use crate::metadata_view::MetadataView;
+use crate::snapshot::Snapshot;
+
+/// Where the metadata and the settings of groups come from.
+pub(crate) struct ClusterSource {
+    metadata: MetadataView,
+    config: Arc<BrokerConfig>,
+    /// For groups without settings of their own.
+    defaults: Arc<GroupConfig>,
+}
+
+impl ClusterSource {
+    pub(crate) fn new(config: &Arc<BrokerConfig>, metadata: &MetadataView) -> ClusterSource {
+        let defaults = Arc::new(GroupConfig::new(&config.server.settings, &Default::default()));
+        ClusterSource { metadata: metadata.clone(), config: config.clone(), defaults }
+    }
+}
+
+/// The groups of one partition.
+pub(crate) struct GroupCore {
+    pub(crate) groups: Groups,
+    pub(crate) source: Arc<ClusterSource>,
+}
+
+impl GroupCore {
+    /// Runs one decision. The snapshot is released afterwards, since it keeps deleted partitions open.
+    pub(crate) fn with_cluster(
+        &mut self,
+        decide: impl FnOnce(&mut Groups) -> GroupsOutcome,
+    ) -> GroupsOutcome {
+        let cluster =
+            Published { snapshot: self.source.metadata.snapshot_now(), source: self.source.clone() };
+        self.groups.set_cluster(Some(Arc::new(cluster)));
+        let outcome = decide(&mut self.groups);
+        self.groups.set_cluster(None);
+        outcome
+    }
+}
+
+impl Decide for GroupCore {
+    type Request = Request;
+    type Reply = Reply;
+    type Record = Record;
+    type Token = Token;
+    type Job = Note;
+
+    fn decide(&mut self, token: Token, request: Request, now: Now) -> GroupsOutcome {
+        self.with_cluster(|groups| groups.decide(token, request, now))
+    }
+
+    fn expire(&mut self, now: Now) -> GroupsOutcome {
+        self.with_cluster(|groups| groups.expire(now))
+    }
+
+    fn apply(&mut self, record: &Record, offset: Offset) {
+        self.groups.apply(record, offset);
+    }
+
+    fn next_deadline(&self) -> Option<Instant> {
+        self.groups.next_deadline()
+    }
+}
+
+/// The cluster in one snapshot.
+struct Published {
+    snapshot: Arc<Snapshot>,
+    source: Arc<ClusterSource>,
+}
+
+impl fmt::Debug for Published {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the metadata before offset {}", self.version())
+    }
+}
+
+impl Cluster for Published {
+    fn version(&self) -> i64 {
+        self.snapshot.image.next_offset().get()
+    }
+
+    fn topic(&self, name: &str) -> Option<TopicInfo<'_>> {
+        self.snapshot.image.topic(name).map(info)
+    }
+
+    fn topic_by_id(&self, id: TopicId) -> Option<TopicInfo<'_>> {
+        self.snapshot.image.topic_by_id(id).map(info)
+    }
+
+    fn topics(&self) -> Box<dyn Iterator<Item = TopicInfo<'_>> + '_> {
+        Box::new(self.snapshot.image.topics().map(info))
+    }
+
+    fn racks(&self, topic: TopicId, partition: i32) -> Vec<&str> {
+        let image = &self.snapshot.image;
+        let replicas =
+            image.partition(topic, PartitionIndex(partition)).into_iter().flat_map(|of| of.replicas.iter());
+        let mut racks: Vec<&str> = replicas.filter_map(|id| image.broker(*id)?.rack.as_deref()).collect();
+        racks.sort_unstable();
+        racks.dedup();
+        racks
+    }
+
+    fn group_config(&self, group_id: &str) -> Arc<GroupConfig> {
+        match self.snapshot.image.overrides(&ConfigResource::group(group_id)) {
+            own if own.is_empty() => self.source.defaults.clone(),
+            own => Arc::new(GroupConfig::new(&self.source.config.server.settings, own)),
+        }
+    }
+}
+
+fn info(topic: &Topic) -> TopicInfo<'_> {
+    let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
+    TopicInfo { name: topic.name.as_str(), id: topic.id, partitions }
+}

@@ -1,0 +1,52 @@
+//! ConsumerGroupDescribe: the state and the members of consumer groups (KIP-848).
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use milena_group::{Reply as GroupReply, Request as GroupRequest};
+use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_types::ErrorCode;
+use milena_wire::messages::consumer_group_describe_request::ConsumerGroupDescribeRequest;
+use milena_wire::messages::consumer_group_describe_response::{
+    ConsumerGroupDescribeResponse, DescribedGroup,
+};
+
+use super::groups::{GROUP_OPERATIONS, ask, is_enabled, refusal};
+use super::undecodable;
+use crate::broker::Broker;
+
+/// Answers. Each group is described once, so that a small request cannot cause a large response.
+pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
+    let asked: ConsumerGroupDescribeRequest = match request.decode() {
+        Ok(asked) => asked,
+        Err(error) => return undecodable(&error),
+    };
+    if !is_enabled(broker, "consumer", "group.version").await {
+        let error_code = ErrorCode::UnsupportedVersion.code();
+        let refused = |group_id| DescribedGroup { group_id, error_code, ..Default::default() };
+        let groups = asked.group_ids.into_iter().map(refused).collect();
+        return Reply::of(&request, &ConsumerGroupDescribeResponse { groups, ..Default::default() }).ready();
+    }
+    let ticket = request.ticket();
+    let mut seen = BTreeSet::new();
+    let mut answers = Vec::new();
+    for group_id in asked.group_ids.iter().filter(|group_id| seen.insert(group_id.as_bytes().clone())) {
+        let describe = GroupRequest::DescribeConsumer(group_id.clone());
+        answers.push((group_id.detached(), ask(broker, group_id, describe).await));
+    }
+    let with_operations = asked.include_authorized_operations;
+    Box::pin(async move {
+        let mut groups = Vec::new();
+        for (group_id, answer) in answers {
+            let mut group = match answer.await {
+                Ok(GroupReply::DescribeConsumer(group)) => group,
+                other => DescribedGroup { group_id, error_code: refusal(other), ..Default::default() },
+            };
+            if with_operations && group.error_code == ErrorCode::None.code() {
+                group.authorized_operations = GROUP_OPERATIONS;
+            }
+            groups.push(group);
+        }
+        Reply::of(ticket, &ConsumerGroupDescribeResponse { groups, ..Default::default() })
+    })
+}

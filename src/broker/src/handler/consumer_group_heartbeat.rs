@@ -1,0 +1,36 @@
+//! ConsumerGroupHeartbeat: the one request of the members of a consumer group (KIP-848).
+
+use std::sync::Arc;
+
+use milena_group::{Reply as GroupReply, Request as GroupRequest};
+use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_types::ErrorCode;
+use milena_wire::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
+use milena_wire::messages::consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse;
+
+use super::groups::{ask, caller, is_enabled, refusal};
+use super::undecodable;
+use crate::broker::Broker;
+
+/// Answers.
+pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
+    let asked: ConsumerGroupHeartbeatRequest = match request.decode() {
+        Ok(asked) => asked,
+        Err(error) => return undecodable(&error),
+    };
+    let refused = |error_code| ConsumerGroupHeartbeatResponse { error_code, ..Default::default() };
+    if !is_enabled(broker, "consumer", "group.version").await {
+        return Reply::of(&request, &refused(ErrorCode::UnsupportedVersion.code())).ready();
+    }
+    let (ticket, caller, group) = (request.ticket(), caller(&request), asked.group_id.clone());
+    let entropy = [broker.runtime.entropy.next_u64(), broker.runtime.entropy.next_u64()];
+    let answer =
+        ask(broker, &group, GroupRequest::ConsumerHeartbeat { caller, entropy, request: asked }).await;
+    Box::pin(async move {
+        let response = match answer.await {
+            Ok(GroupReply::ConsumerHeartbeat(response)) => response,
+            other => refused(refusal(other)),
+        };
+        Reply::of(ticket, &response)
+    })
+}

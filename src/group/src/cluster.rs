@@ -1,0 +1,96 @@
+//! What decisions know of the cluster: topics, racks, and the settings of single groups.
+
+use std::collections::BTreeMap;
+use std::fmt::Debug;
+use std::hash::Hasher;
+use std::sync::Arc;
+
+use milena_config::GroupConfig;
+use milena_types::TopicId;
+use milena_wire::Str;
+use siphasher::sip::SipHasher13;
+
+/// A topic.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct TopicInfo<'a> {
+    /// Its name.
+    pub name: &'a str,
+    /// Its id.
+    pub id: TopicId,
+    /// The number of its partitions.
+    pub partitions: i32,
+}
+
+/// The metadata of the cluster at one moment. A value never changes.
+pub trait Cluster: Debug + Send + Sync {
+    /// The offset in the metadata log. Values with the same version are equal.
+    fn version(&self) -> i64;
+    /// A topic by its name.
+    fn topic(&self, name: &str) -> Option<TopicInfo<'_>>;
+    /// A topic by its id.
+    fn topic_by_id(&self, id: TopicId) -> Option<TopicInfo<'_>>;
+    /// All topics, in order of names.
+    fn topics(&self) -> Box<dyn Iterator<Item = TopicInfo<'_>> + '_>;
+    /// The racks of the replicas of a partition, sorted and without duplicates.
+    fn racks(&self, topic: TopicId, partition: i32) -> Vec<&str>;
+    /// The settings in effect for a group.
+    fn group_config(&self, group_id: &str) -> Arc<GroupConfig>;
+}
+
+/// A cluster that is given as values. By default it has no topics.
+#[derive(Clone, Default, Debug)]
+pub struct FixedCluster {
+    /// See [`Cluster::version`].
+    pub version: i64,
+    /// The id and the number of partitions of each topic.
+    pub topics: BTreeMap<String, (TopicId, i32)>,
+    /// The racks of partitions.
+    pub racks: BTreeMap<(TopicId, i32), Vec<String>>,
+    /// The settings of every group.
+    pub config: GroupConfig,
+}
+
+impl Cluster for FixedCluster {
+    fn version(&self) -> i64 {
+        self.version
+    }
+
+    fn topic(&self, name: &str) -> Option<TopicInfo<'_>> {
+        self.topics.get_key_value(name).map(|(name, &(id, partitions))| TopicInfo { name, id, partitions })
+    }
+
+    fn topic_by_id(&self, id: TopicId) -> Option<TopicInfo<'_>> {
+        self.topics().find(|topic| topic.id == id)
+    }
+
+    fn topics(&self) -> Box<dyn Iterator<Item = TopicInfo<'_>> + '_> {
+        Box::new(self.topics.iter().map(|(name, &(id, partitions))| TopicInfo { name, id, partitions }))
+    }
+
+    fn racks(&self, topic: TopicId, partition: i32) -> Vec<&str> {
+        self.racks.get(&(topic, partition)).into_iter().flatten().map(String::as_str).collect()
+    }
+
+    fn group_config(&self, _: &str) -> Arc<GroupConfig> {
+        Arc::new(self.config.clone())
+    }
+}
+
+/// A number that changes when one of these topics is created or deleted, grows, or moves to other racks (KIP-1101).
+/// 0 if none of them exists. The names must be distinct; their order does not matter.
+pub(crate) fn metadata_hash<'a>(cluster: &dyn Cluster, names: impl Iterator<Item = &'a Str>) -> i64 {
+    let hashes = names.filter_map(|name| cluster.topic(name)).map(|topic| {
+        let mut hasher = SipHasher13::new();
+        hasher.write(&topic.id.0);
+        for partition in 0..topic.partitions {
+            // the separators do not occur in UTF-8
+            for rack in cluster.racks(topic.id, partition) {
+                hasher.write(rack.as_bytes());
+                hasher.write_u8(0xfe);
+            }
+            hasher.write_u8(0xff);
+        }
+        hasher.finish()
+    });
+    hashes.fold(0, u64::wrapping_add).cast_signed()
+}

@@ -1,0 +1,170 @@
+//! Members of a consumer group that speak the classic protocol. None of them is the leader, and the generation of each
+//! is its member epoch. A member takes a step towards its target when it joins again, which heartbeats ask it to do.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use milena_probe::sometimes;
+use milena_types::ErrorCode;
+use milena_wire::Str;
+use milena_wire::messages::heartbeat_request::HeartbeatRequest;
+use milena_wire::messages::join_group_response::JoinGroupResponse;
+use milena_wire::messages::leave_group_request::MemberIdentity;
+use milena_wire::messages::leave_group_response::MemberResponse;
+use milena_wire::messages::sync_group_request::SyncGroupRequest;
+use milena_wire::messages::sync_group_response::SyncGroupResponse;
+
+use super::reconcile::Report;
+use super::{Consumer, Member, State, embedded};
+use crate::Reply;
+use crate::classic::{
+    self, CONSUMER, Classic, Join, MEMBER_ID_REQUIRED_SINCE, NEVER, join_error, left_result,
+};
+use crate::turn::Turn;
+
+/// Classic members bring their own session timeouts.
+const OWN_SESSION: Duration = Duration::ZERO;
+
+impl Consumer {
+    /// Whether all classic members support a protocol. One must be left for a downgrade.
+    pub(super) fn is_common(&self, protocol: &Str) -> bool {
+        self.index.protocols.get(protocol).copied().unwrap_or(0) == self.index.classic_members
+    }
+
+    /// Answers JoinGroup at once.
+    pub(crate) fn classic_join(&mut self, turn: &mut Turn<'_>, join: &Join) -> Result<Reply, ErrorCode> {
+        let (request, config, now) = (&join.request, &turn.config().consumer, turn.time());
+        let instance_id = request.group_instance_id.as_ref();
+        let is_known =
+            self.members.contains_key(&request.member_id) || self.static_member(instance_id).is_some();
+        let is_supported = request.protocol_type == CONSUMER
+            && request.protocols.iter().any(|protocol| self.is_common(&protocol.name))
+            && (is_known || config.allows_upgrade || config.allows_downgrade);
+        let (metadata, owned) =
+            embedded::subscription(turn.cluster, &classic::Member::joining(&join.caller, request))
+                .filter(|_| is_supported)
+                .ok_or(ErrorCode::InconsistentGroupProtocol)?;
+        let mut member_id = request.member_id.clone();
+        if member_id.is_empty() {
+            member_id = Classic::default().new_member_id(join);
+            if instance_id.is_none() && join.caller.version >= MEMBER_ID_REQUIRED_SINCE {
+                return Ok(join_error(&member_id, ErrorCode::MemberIdRequired));
+            }
+        } else if instance_id.is_some() {
+            self.member(turn.group_id, &member_id, instance_id).map_err(|(code, _)| code)?;
+        }
+        let is_changed = self.put_member(turn, &member_id, metadata).map_err(|(code, _)| code)?;
+        sometimes!("a classic member joined a consumer group");
+        self.update_target(turn, config, is_changed);
+        let epoch = self.members[&member_id].current.epoch;
+        // the successor of a static member owns nothing yet
+        let owned = Some(if epoch > 0 { owned } else { Default::default() });
+        self.reconcile(turn, &member_id, &Report { epoch, owned });
+        self.renew(&member_id, now, OWN_SESSION, |member| member.rebalance_deadline(now));
+        Ok(Reply::JoinGroup(JoinGroupResponse {
+            generation_id: self.members[&member_id].current.epoch,
+            protocol_type: Some(Str::from(CONSUMER)),
+            protocol_name: request.protocols.first().map(|protocol| protocol.name.clone()),
+            member_id,
+            ..JoinGroupResponse::default()
+        }))
+    }
+
+    fn classic_member(
+        &self,
+        turn: &Turn<'_>,
+        member_id: &Str,
+        instance_id: Option<&Str>,
+        generation: i32,
+    ) -> Result<&Member, ErrorCode> {
+        match self.member(turn.group_id, member_id, instance_id) {
+            Err((code, _)) => Err(code),
+            Ok(member) if !member.is_classic() => Err(ErrorCode::UnknownMemberId),
+            Ok(member) if member.current.epoch != generation => Err(ErrorCode::IllegalGeneration),
+            Ok(member) => Ok(member),
+        }
+    }
+
+    /// Answers SyncGroup at once.
+    pub(crate) fn classic_sync(
+        &mut self,
+        turn: &mut Turn<'_>,
+        request: SyncGroupRequest,
+    ) -> Result<Reply, ErrorCode> {
+        let SyncGroupRequest { member_id, group_instance_id, protocol_type, protocol_name, .. } = request;
+        let member =
+            self.classic_member(turn, &member_id, group_instance_id.as_ref(), request.generation_id)?;
+        if protocol_type.as_ref().is_some_and(|name| *name != CONSUMER)
+            || protocol_name
+                .as_ref()
+                .is_some_and(|name| member.protocols().iter().all(|own| own.name != *name))
+        {
+            return Err(ErrorCode::InconsistentGroupProtocol);
+        }
+        if member.current.epoch < self.assignment_epoch && member.current.state != State::Unrevoked {
+            return Err(self.ask_to_join(turn, &member_id));
+        }
+        let assignment = embedded::assignment(turn.cluster, member);
+        self.renew(&member_id, turn.time(), OWN_SESSION, |_| NEVER);
+        Ok(Reply::SyncGroup(SyncGroupResponse {
+            protocol_type,
+            protocol_name,
+            assignment,
+            ..Default::default()
+        }))
+    }
+
+    /// Answers Heartbeat.
+    pub(super) fn classic_heartbeat(
+        &mut self,
+        turn: &mut Turn<'_>,
+        request: &HeartbeatRequest,
+    ) -> Result<(), ErrorCode> {
+        let member_id = &request.member_id;
+        self.classic_member(turn, member_id, request.group_instance_id.as_ref(), request.generation_id)?;
+        self.update_target(turn, &turn.config().consumer, false);
+        let Member { current, target, .. } = &*self.members[member_id];
+        let can_step = match current.state {
+            State::Stable => false,
+            State::Unrevoked => true,
+            // an eager consumer stops all its partitions for each join, so it waits until all new ones are free
+            State::Unreleased => target
+                .iter()
+                .all(|one| current.assigned.contains_key(one) || !self.index.owned.contains_key(one)),
+        };
+        if can_step || current.epoch < self.assignment_epoch {
+            return Err(self.ask_to_join(turn, member_id));
+        }
+        self.renew(member_id, turn.time(), OWN_SESSION, |member| member.action_until);
+        Ok(())
+    }
+
+    fn ask_to_join(&mut self, turn: &Turn<'_>, member_id: &Str) -> ErrorCode {
+        let now = turn.time();
+        self.renew(member_id, now, OWN_SESSION, |member| {
+            member.action_until.min(member.rebalance_deadline(now))
+        });
+        ErrorCode::RebalanceInProgress
+    }
+
+    /// Answers LeaveGroup, with which administrators remove members of both protocols.
+    pub(crate) fn classic_leave(
+        &mut self,
+        turn: &mut Turn<'_>,
+        members: &[MemberIdentity],
+    ) -> Vec<MemberResponse> {
+        let mut leaving = BTreeMap::new();
+        let results = members.iter().map(|identity| {
+            let instance_id = identity.group_instance_id.as_ref();
+            let found = match self.static_member(instance_id) {
+                Some(member) if identity.member_id.is_empty() => Ok(member),
+                _ => self.member(turn.group_id, &identity.member_id, instance_id),
+            };
+            leaving.extend(found.iter().map(|member| (member.id.clone(), "left")));
+            left_result(identity, found.err().map(|(code, _)| code))
+        });
+        let results = results.collect();
+        self.remove_members(turn, &leaving);
+        results
+    }
+}

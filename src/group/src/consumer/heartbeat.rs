@@ -1,0 +1,156 @@
+//! ConsumerGroupHeartbeat: a member joins, reports, receives partitions or leaves. Fields that it omits stay as they are.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use milena_config::ConsumerGroupConfig;
+use milena_probe::sometimes;
+use milena_types::ErrorCode;
+use milena_wire::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
+use milena_wire::messages::consumer_group_heartbeat_response::{
+    Assignment, ConsumerGroupHeartbeatResponse, TopicPartitions,
+};
+
+use super::member::{AWAY, Current, Member, Metadata, State};
+use super::reconcile::Report;
+use super::record::{by_topic, of_topic};
+use super::{Consumer, Refusal};
+use crate::Caller;
+use crate::turn::Turn;
+
+/// The heartbeat interval of a member that waits for partitions. A partition is not read from its revocation until the
+/// next heartbeat of its new owner.
+const WAITING_INTERVAL: Duration = Duration::from_millis(500);
+
+impl Consumer {
+    /// Answers a valid request with a member id.
+    pub(super) fn heartbeat(
+        &mut self,
+        turn: &mut Turn<'_>,
+        config: &ConsumerGroupConfig,
+        caller: &Caller,
+        request: &ConsumerGroupHeartbeatRequest,
+    ) -> Result<ConsumerGroupHeartbeatResponse, Refusal> {
+        let (member_id, epoch, now) = (&request.member_id, request.member_epoch, turn.time());
+        if epoch < 0 {
+            return self.leave(turn, request);
+        }
+        let owned = request.topic_partitions.as_ref().map(|topics| {
+            topics.iter().flat_map(|topic| of_topic(topic.topic_id, &topic.partitions)).collect()
+        });
+        let report = Report { epoch, owned };
+        let known = self.sender(request, &report)?;
+        let is_behind = known.is_none_or(|known| known.current.epoch != epoch);
+        let is_changed = match new_metadata(known, caller, request) {
+            Some(metadata) => self.put_member(turn, member_id, metadata)?,
+            None => false,
+        };
+        self.update_target(turn, config, is_changed);
+        let has_news = self.reconcile(turn, member_id, &report);
+        self.renew(member_id, now, config.session_timeout, |member| member.revocation_deadline(now));
+
+        let current = &self.members[member_id].current;
+        // clients send all fields after an error, which may have been the loss of a response
+        let is_full = request.rebalance_timeout_ms != -1 && report.owned.is_some();
+        let is_waiting = current.state == State::Unreleased || self.assignment_epoch < self.epoch;
+        let interval =
+            config.heartbeat_interval.min(if is_waiting { WAITING_INTERVAL } else { Duration::MAX });
+        Ok(ConsumerGroupHeartbeatResponse {
+            member_id: Some(member_id.clone()),
+            member_epoch: current.epoch,
+            heartbeat_interval_ms: i32::try_from(interval.as_millis()).unwrap_or(i32::MAX),
+            assignment: (is_behind || is_full || has_news).then(|| assignment(current)),
+            ..Default::default()
+        })
+    }
+
+    /// Checks the ids and the epoch of the sender. `None` if it joins.
+    fn sender(
+        &self,
+        request: &ConsumerGroupHeartbeatRequest,
+        report: &Report,
+    ) -> Result<Option<&Member>, Refusal> {
+        let instance_id = request.instance_id.as_ref();
+        if report.epoch == 0 {
+            // classic members do not say when they stop, and a join may be sent again
+            let holds = |holder: &&Member| {
+                holder.current.epoch != AWAY && !holder.is_classic() && holder.id != request.member_id
+            };
+            let Some(holder) = self.static_member(instance_id).filter(holds) else { return Ok(None) };
+            let message = format!("The instance id is in use by member {}, which has not left.", holder.id);
+            return Err((ErrorCode::UnreleasedInstanceId, message));
+        }
+        let member = self.member(&request.group_id, &request.member_id, instance_id)?;
+        let current = &member.current;
+        let has_lost_response = report.epoch < current.epoch
+            && report.epoch == current.previous_epoch
+            && report
+                .owned
+                .as_ref()
+                .is_some_and(|owned| owned.iter().all(|one| current.owned_since(one).is_some()));
+        sometimes!("a member of a consumer group had missed its new epoch", has_lost_response);
+        if report.epoch == current.epoch || has_lost_response {
+            return Ok(Some(member));
+        }
+        let (sent, own) = (report.epoch, current.epoch);
+        let message =
+            format!("The member has epoch {own}, not {sent}. It must give up its partitions and join again.");
+        Err((ErrorCode::FencedMemberEpoch, message))
+    }
+
+    fn leave(
+        &mut self,
+        turn: &mut Turn<'_>,
+        request: &ConsumerGroupHeartbeatRequest,
+    ) -> Result<ConsumerGroupHeartbeatResponse, Refusal> {
+        let (member_id, member_epoch) = (request.member_id.clone(), request.member_epoch);
+        let member = self.member(&request.group_id, &member_id, request.instance_id.as_ref())?;
+        if member_epoch == AWAY {
+            let assigned = member.current.assigned.keys().map(|partition| (*partition, 0)).collect();
+            let away = Current { epoch: AWAY, assigned, revoking: BTreeMap::new(), ..member.current };
+            self.set_current(turn, &member_id, away);
+        } else {
+            self.remove_members(turn, &BTreeMap::from([(member_id.clone(), "left")]));
+        }
+        Ok(ConsumerGroupHeartbeatResponse { member_id: Some(member_id), member_epoch, ..Default::default() })
+    }
+}
+
+/// The metadata of a member after `request`. `None` if the request says nothing about them, as most do.
+fn new_metadata(
+    known: Option<&Member>,
+    caller: &Caller,
+    request: &ConsumerGroupHeartbeatRequest,
+) -> Option<Metadata> {
+    let says_nothing = request.rebalance_timeout_ms == -1
+        && request.subscribed_topic_names.is_none()
+        && [&request.subscribed_topic_regex, &request.server_assignor, &request.rack_id] == [&None; 3];
+    if says_nothing && known.is_some() {
+        return None;
+    }
+    let before = known.map(|known| known.metadata.clone()).unwrap_or_default();
+    Some(Metadata {
+        instance_id: request.instance_id.clone().or(before.instance_id),
+        rack_id: request.rack_id.clone().or(before.rack_id),
+        client_id: caller.client_id.clone(),
+        client_host: caller.client_host.clone(),
+        subscribed_topic_names: request
+            .subscribed_topic_names
+            .clone()
+            .unwrap_or(before.subscribed_topic_names),
+        subscribed_topic_regex: request.subscribed_topic_regex.clone().or(before.subscribed_topic_regex),
+        rebalance_timeout_ms: match request.rebalance_timeout_ms {
+            -1 => before.rebalance_timeout_ms,
+            timeout => timeout,
+        },
+        server_assignor: request.server_assignor.clone().or(before.server_assignor),
+        classic_member_metadata: None,
+        ..Metadata::default()
+    })
+}
+
+fn assignment(current: &Current) -> Assignment {
+    let topic = |(topic_id, partitions)| TopicPartitions { topic_id, partitions, ..Default::default() };
+    let topic_partitions = by_topic(current.assigned.keys().copied()).map(topic).collect();
+    Assignment { topic_partitions, ..Default::default() }
+}

@@ -1,0 +1,138 @@
+//! Converts a classic group with members into a consumer group, and back. Members keep their partitions.
+
+use std::collections::BTreeSet;
+
+use milena_config::ConsumerGroupConfig;
+use milena_probe::sometimes;
+use milena_types::ErrorCode;
+use milena_wire::Str;
+use milena_wire::group_record::GroupRecord;
+use milena_wire::messages::group_metadata_key::GroupMetadataKey;
+use milena_wire::messages::group_metadata_value::{GroupMetadataValue, MemberMetadata};
+use milena_wire::messages::heartbeat_request::HeartbeatRequest;
+
+use super::member::{Member, State, normalized};
+use super::{Consumer, embedded};
+use crate::classic::{CONSUMER, Classic};
+use crate::group::Group;
+use crate::offsets::group_tombstone;
+use crate::turn::Turn;
+use crate::typed::{Membership, Typed};
+
+const MALFORMED: &str = "the embedded consumer protocol is malformed";
+
+impl Group {
+    /// Makes a classic group a consumer group. An error has the reason, and changes nothing.
+    pub(super) fn upgrade(
+        &mut self,
+        turn: &mut Turn<'_>,
+        config: &ConsumerGroupConfig,
+    ) -> Result<(), &'static str> {
+        if !config.allows_upgrade {
+            return Err("online upgrade is disabled");
+        }
+        if !self.classic.is_consumer() {
+            return Err("the group does not use the consumer embedded protocol");
+        }
+        let mut group = Consumer::from_classic(turn, &self.classic)?;
+        group.activate(turn);
+        if group.members.len() > config.max_size || !group.fits(turn.group_id, 0) {
+            return Err("the group size exceeds the consumer group maximum size");
+        }
+        sometimes!("a classic group with members became a consumer group");
+        turn.note(format_args!("is a consumer group now, with {} classic members", group.members.len()));
+        std::mem::take(&mut self.classic).hand_over(turn);
+        turn.write(group_tombstone(turn));
+        // the classic assignment may be out of date or incomplete
+        group.next_epoch(turn);
+        group.members.values().for_each(|member| member.write_all(turn));
+        group.write_assignment_epoch(turn);
+        self.typed = Some(Box::new(Typed::Consumer(group)));
+        Ok(())
+    }
+
+    /// Answers Heartbeat. A consumer group of classic members becomes a classic group when it is stable. All members
+    /// are then in one generation and all partitions have owners, so the one record of a classic group loses nothing.
+    pub(crate) fn heartbeat(
+        &mut self,
+        turn: &mut Turn<'_>,
+        request: &HeartbeatRequest,
+    ) -> Result<(), ErrorCode> {
+        let Some(group) = self.consumer() else { return self.classic.heartbeat(turn, request) };
+        group.classic_heartbeat(turn, request)?;
+        let Some(value) = group.to_classic(turn) else { return Ok(()) };
+        sometimes!("a consumer group with members became a classic group");
+        if let Some(typed) = self.typed.take() {
+            typed.delete(turn);
+        }
+        self.classic = Classic::take_over(turn, &value);
+        self.is_downgrading = true;
+        turn.write(GroupRecord::GroupMetadata(GroupMetadataKey { group: self.id.clone() }, Some(value)));
+        Err(ErrorCode::RebalanceInProgress)
+    }
+}
+
+impl Consumer {
+    fn from_classic(turn: &Turn<'_>, classic: &Classic) -> Result<Consumer, &'static str> {
+        let epoch = classic.generation.max(1);
+        let (mut members, mut taken) = (Vec::new(), BTreeSet::new());
+        // members in their first rebalance own nothing, and join again
+        for (member_id, old) in
+            classic.members().iter().filter(|(_, old)| !old.is_new || !old.assignment.is_empty())
+        {
+            let (metadata, owned) = embedded::subscription(turn.cluster, old).ok_or(MALFORMED)?;
+            let (target, has_own_data) =
+                embedded::read_assignment(turn.cluster, &old.assignment).ok_or(MALFORMED)?;
+            if has_own_data || !target.iter().all(|partition| taken.insert(*partition)) {
+                return Err("an unsupported custom assignor is in use");
+            }
+            let mut member = Member::new(member_id);
+            (member.current.epoch, member.current.previous_epoch) = (epoch, epoch);
+            member.current.assigned = target.iter().map(|partition| (*partition, epoch)).collect();
+            (member.metadata, member.target) = (normalized(metadata), target);
+            members.push((member, owned));
+        }
+        let members = members.into_iter().map(|(mut member, owned)| {
+            // a cooperative consumer may still read what the last assignment took from it (KIP-429)
+            for partition in owned.into_iter().filter(|partition| taken.insert(*partition)) {
+                member.current.revoking.insert(partition, epoch);
+                member.current.state = State::Unrevoked;
+            }
+            (member.id.clone(), member)
+        });
+        Ok(Consumer { epoch, assignment_epoch: epoch, members: members.collect(), ..Consumer::default() })
+    }
+
+    /// The record of the group as a classic one, if it should become one now.
+    fn to_classic(&self, turn: &Turn<'_>) -> Option<GroupMetadataValue> {
+        let is_due = self.index.classic_members == self.members.len()
+            && self.members.len() <= turn.settings.max_size
+            && turn.config().consumer.allows_downgrade
+            && self.is_stable();
+        let leader = self.members.values().next().filter(|_| is_due)?;
+        let protocol = &leader.protocols().iter().find(|protocol| self.is_common(&protocol.name))?.name;
+        let members = self.members.values().map(|member| {
+            let metadata = &member.metadata;
+            Some(MemberMetadata {
+                member_id: member.id.clone(),
+                group_instance_id: metadata.instance_id.clone(),
+                client_id: metadata.client_id.clone(),
+                client_host: metadata.client_host.clone(),
+                rebalance_timeout: metadata.rebalance_timeout_ms,
+                session_timeout: metadata.classic_member_metadata.as_ref()?.session_timeout_ms,
+                subscription: member.protocols().iter().find(|own| own.name == *protocol)?.metadata.clone(),
+                assignment: embedded::assignment(turn.cluster, member),
+                ..MemberMetadata::default()
+            })
+        });
+        Some(GroupMetadataValue {
+            protocol_type: Str::from(CONSUMER),
+            generation: self.epoch,
+            protocol: Some(protocol.clone()),
+            leader: Some(leader.id.clone()),
+            current_state_timestamp: turn.now.wall.get(),
+            members: members.collect::<Option<_>>()?,
+            ..GroupMetadataValue::default()
+        })
+    }
+}

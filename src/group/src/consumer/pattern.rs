@@ -1,0 +1,255 @@
+//! Subscriptions by regular expressions in RE2's syntax. Topics are matched in slices of limited work, so that no
+//! pattern and no number of topics holds up the other groups of the coordinator.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use milena_types::Instant;
+use milena_wire::Str;
+use regex::bytes::{Regex, RegexBuilder};
+
+use super::{Counts, record};
+use crate::Cluster;
+use crate::classic::NEVER;
+use crate::text::Quoted;
+use crate::turn::Turn;
+
+/// The longest pattern.
+const PATTERN_BYTES_MAX: usize = 16 * 1024;
+
+/// The sizes of automata, in bytes. A pattern is charged for the first that it fits into, and refused if none.
+const SIZES: [usize; 4] = [2 << 10, 8 << 10, 64 << 10, 512 << 10];
+
+/// The work of one slice. Matching costs at most the size of the automaton times the length of the name.
+const SLICE_WORK_MAX: usize = 1 << 27;
+
+/// Compiling is charged like matching a name of this length.
+const COMPILING_WORK: usize = 128;
+
+/// The time between two slices.
+const SLICE_INTERVAL: Duration = Duration::from_millis(50);
+
+/// The Unicode classes that can match in topic names, which are ASCII.
+const CLASSES: [(&str, &str); 8] = [
+    ("L", "A-Za-z"),
+    ("{L}", "A-Za-z"),
+    ("{Latin}", "A-Za-z"),
+    ("{Lu}", "A-Z"),
+    ("{Ll}", "a-z"),
+    ("N", "0-9"),
+    ("{N}", "0-9"),
+    ("{Nd}", "0-9"),
+];
+
+/// A pattern that matches whole names.
+#[derive(Clone, Debug)]
+pub(super) struct Compiled {
+    regex: Regex,
+    size: usize,
+}
+
+/// Compiles a pattern. The error says what is wrong with it.
+pub(super) fn compile(pattern: &str) -> Result<Compiled, String> {
+    if pattern.len() > PATTERN_BYTES_MAX {
+        return Err(format!("it is longer than {PATTERN_BYTES_MAX} bytes"));
+    }
+    let pattern = translated(pattern);
+    for size in SIZES {
+        let build = |text: &str| RegexBuilder::new(text).unicode(false).octal(true).size_limit(size).build();
+        // `a)(b` would be valid between the anchors
+        match build(&pattern).and_then(|_| build(&format!("^(?:{pattern})$"))) {
+            Ok(regex) => return Ok(Compiled { regex, size }),
+            Err(regex::Error::CompiledTooBig(_)) => {}
+            Err(error) => {
+                return Err(error.to_string().rsplit("error: ").next().unwrap_or_default().to_owned());
+            }
+        }
+    }
+    Err(format!("it needs more than {} bytes when it is compiled", SIZES[SIZES.len() - 1]))
+}
+
+/// Rewrites what RE2 has and `regex` lacks without Unicode: `\Q…\E`, `\pL`, and the hyphen in `[\w-.]`.
+fn translated(mut rest: &str) -> String {
+    let mut result = String::new();
+    while let Some((before, after)) = rest.split_once('\\')
+        && let Some(letter) = after.chars().next()
+    {
+        result += before;
+        rest = &after[letter.len_utf8()..];
+        match (letter, CLASSES.iter().find(|(name, _)| rest.starts_with(name))) {
+            ('Q', _) => {
+                let (quoted, after) = rest.split_once(r"\E").unwrap_or((rest, ""));
+                result += &regex::escape(quoted);
+                rest = after;
+            }
+            ('p' | 'P', Some((name, class))) => {
+                result.extend([if letter == 'p' { "[" } else { "[^" }, class, "]"]);
+                rest = &rest[name.len()..];
+            }
+            ('d' | 's' | 'w' | 'D' | 'S' | 'W', _) if rest.starts_with('-') => {
+                result.extend(['\\', letter, '\\'])
+            }
+            _ => result.extend(['\\', letter]),
+        }
+    }
+    result + rest
+}
+
+/// The patterns of a group.
+#[derive(Clone, Default, Debug)]
+pub(super) struct Patterns {
+    /// The topics that each pattern matches, sorted. They are in the log.
+    pub resolved: BTreeMap<Str, Vec<Str>>,
+    /// The [`fingerprint`] when all patterns were last queued.
+    queued_for: Option<u128>,
+    /// The patterns to match.
+    queue: VecDeque<Str>,
+    /// How far the first of them has come.
+    scan: Option<Scan>,
+    /// The earliest time of the next slice.
+    paused_until: Option<Instant>,
+}
+
+#[derive(Clone, Debug)]
+struct Scan {
+    compiled: Compiled,
+    /// The first name that is not matched yet.
+    next: String,
+    found: Vec<Str>,
+}
+
+/// Changes when a topic is created or deleted.
+fn fingerprint(cluster: &dyn Cluster) -> u128 {
+    cluster.topics().map(|topic| u128::from_le_bytes(topic.id.0)).fold(0, u128::wrapping_add)
+}
+
+impl Patterns {
+    /// When [`Patterns::resolve`] must go on.
+    pub(super) fn next_slice(&self) -> Instant {
+        self.paused_until.unwrap_or(NEVER)
+    }
+
+    /// Deletes the patterns that are not `used` any more, and queues the new ones.
+    pub(super) fn follow(&mut self, turn: &mut Turn<'_>, used: &Counts<Str>) {
+        for (pattern, _) in self.resolved.extract_if(.., |pattern, _| !used.contains_key(pattern)) {
+            record::write_pattern(turn, &pattern, None);
+        }
+        if self.queue.front().is_some_and(|first| !used.contains_key(first)) {
+            self.scan = None;
+        }
+        let mut new = used.clone();
+        self.queue.retain(|pattern| new.remove(pattern).is_some());
+        self.queue.extend(new.into_keys().filter(|pattern| !self.resolved.contains_key(pattern)));
+    }
+
+    /// Does one slice of matching. Returns whether the topics of a pattern have changed.
+    pub(super) fn resolve(&mut self, turn: &mut Turn<'_>) -> bool {
+        self.paused_until.take_if(|until| *until <= turn.time());
+        if self.paused_until.is_some() || (self.queue.is_empty() && self.resolved.is_empty()) {
+            return false;
+        }
+        let topics = Some(fingerprint(turn.cluster));
+        if self.resolved.is_empty() && self.scan.is_none() {
+            self.queued_for = topics;
+        }
+        let (mut work, mut is_changed) = (0, false);
+        while work < SLICE_WORK_MAX {
+            if self.queue.is_empty() && self.queued_for != topics {
+                self.queued_for = topics;
+                self.queue.extend(self.resolved.keys().cloned());
+            }
+            let Some(pattern) = self.queue.front().cloned() else { return is_changed };
+            if self.queued_for != topics {
+                // the topics may change back before the queue is empty
+                self.queued_for = None;
+            }
+            let Some(found) = self.scan(turn, &pattern, &mut work) else { break };
+            self.queue.pop_front();
+            if self.resolved.get(&pattern) != Some(&found) {
+                record::write_pattern(turn, &pattern, Some(found.clone()));
+                self.resolved.insert(pattern, found);
+                is_changed = true;
+            }
+        }
+        self.paused_until = Some(turn.time().after(SLICE_INTERVAL));
+        is_changed
+    }
+
+    /// Goes on with a pattern. Returns its topics, unless the slice ends first.
+    fn scan(&mut self, turn: &mut Turn<'_>, pattern: &Str, work: &mut usize) -> Option<Vec<Str>> {
+        let begin = || {
+            let compiled = compile(pattern);
+            *work += COMPILING_WORK
+                * compiled
+                    .as_ref()
+                    .map_or(SIZES[SIZES.len() - 1], |compiled| compiled.size.max(8 * pattern.len()));
+            compiled.map(|compiled| Scan { compiled, next: String::new(), found: Vec::new() })
+        };
+        let Scan { compiled, next, mut found } = match self.scan.take().map_or_else(begin, Ok) {
+            Ok(scan) => scan,
+            // a Kafka broker has accepted it
+            Err(problem) => {
+                turn.warn(format_args!("the pattern {} finds no new topics: {problem}", Quoted(pattern)));
+                return Some(self.resolved.get(pattern).cloned().unwrap_or_default());
+            }
+        };
+        for topic in turn.cluster.topics().skip_while(|topic| topic.name < next.as_str()) {
+            if *work >= SLICE_WORK_MAX {
+                self.scan = Some(Scan { compiled, next: topic.name.to_owned(), found });
+                return None;
+            }
+            *work += compiled.size * topic.name.len();
+            if compiled.regex.is_match(topic.name.as_bytes()) {
+                found.push(Str::copy_from(topic.name));
+            }
+        }
+        Some(found)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn matches(pattern: &str, name: &str) -> bool {
+        compile(pattern).unwrap().regex.is_match(name.as_bytes())
+    }
+
+    #[test]
+    fn patterns_of_re2_match_whole_names() {
+        for (pattern, yes, no) in [
+            ("a|ab", "ab", "abc"),
+            ("(^a.*)|(^b)", "ax", "bx"),
+            (r"\Qa.b\E\d", "a.b1", "axb1"),
+            (r"[\d-.]+", "1-2.3", "1_2"),
+            (r"[\p{Lu}_]\pN\PL", "A1-", "a1-"),
+            ("(?i)a[[:digit:]]{2}", "A12", "A1"),
+        ] {
+            assert!(matches(pattern, yes) && !matches(pattern, no), "{pattern}");
+        }
+    }
+
+    #[test]
+    fn invalid_and_costly_patterns_are_refused_with_the_reason() {
+        for (pattern, reason) in [
+            ("[", "unclosed character class"),
+            ("a)(b", "unopened group"),
+            ("(?!a).*", "look-around"),
+            ("((a{100}){100}){100}", "it needs more than 524288 bytes"),
+            (&"a".repeat(PATTERN_BYTES_MAX + 1), "it is longer than 16384 bytes"),
+        ] {
+            let error = compile(pattern).unwrap_err();
+            assert!(error.starts_with(reason), "{error}");
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn any_text_compiles_or_has_a_reason_and_matches_itself_in_quotes(text in r"[\\QpPLwü{}()\[\]*|1-]{0,12}") {
+            prop_assert!(compile(&text).err().is_none_or(|reason| !reason.is_empty()));
+            prop_assert!(matches(&[r"\Q", &text, r"\E"].concat(), &text));
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! Moves one member towards its target. It must never give a member a partition that another one may still read.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use milena_probe::expensive;
+use milena_wire::Str;
+
+use super::member::{AWAY, Current, Member, State};
+use super::{Consumer, Partition, count};
+use crate::classic::NEVER;
+use crate::turn::Turn;
+
+/// What a member says in a request.
+pub(super) struct Report {
+    /// The newest epoch that it knows.
+    pub epoch: i32,
+    /// The partitions that it owns. `None`: the same as before.
+    pub owned: Option<BTreeSet<Partition>>,
+}
+
+impl Report {
+    fn may_own_any(&self, partitions: &BTreeMap<Partition, i32>) -> bool {
+        partitions.keys().any(|partition| self.owned.as_ref().is_none_or(|owned| owned.contains(partition)))
+    }
+}
+
+impl Consumer {
+    /// Takes the next step of a member. Returns whether its assigned partitions have changed.
+    pub(super) fn reconcile(&mut self, turn: &mut Turn<'_>, member_id: &Str, report: &Report) -> bool {
+        let member = &self.members[member_id];
+        let current = &member.current;
+        if (current.state == State::Stable && current.epoch == self.epoch)
+            || report.may_own_any(&current.revoking)
+        {
+            return false;
+        }
+        let next = self.next_step(current, &self.wanted(turn, member), report);
+        if next == *current {
+            return false;
+        }
+        let is_changed = !next.assigned.keys().eq(current.assigned.keys());
+        self.set_current(turn, member_id, Current { previous_epoch: report.epoch, ..next });
+        is_changed
+    }
+
+    /// The target of a member, without the topics from which it has unsubscribed since the target was computed.
+    fn wanted(&self, turn: &Turn<'_>, member: &Member) -> BTreeSet<Partition> {
+        if self.assignment_epoch == self.epoch {
+            return member.target.clone();
+        }
+        let topics: BTreeSet<_> =
+            self.topics_of(member).filter_map(|name| Some(turn.cluster.topic(name)?.id)).collect();
+        member.target.iter().filter(|(topic, _)| topics.contains(topic)).copied().collect()
+    }
+
+    /// The state of a member that has revoked all that it was asked to.
+    fn next_step(&self, current: &Current, wanted: &BTreeSet<Partition>, report: &Report) -> Current {
+        let (mut assigned, revoking): (BTreeMap<Partition, i32>, _) =
+            current.assigned.iter().partition(|(partition, _)| wanted.contains(partition));
+        if report.may_own_any(&revoking) {
+            return Current { state: State::Unrevoked, assigned, revoking, ..*current };
+        }
+        let mut state = State::Stable;
+        for partition in wanted {
+            // a partition may come back to the member that has just revoked it (KAFKA-16147)
+            if current.owned_since(partition).is_some() || !self.index.owned.contains_key(partition) {
+                assigned.entry(*partition).or_insert(self.assignment_epoch);
+            } else {
+                state = State::Unreleased;
+            }
+        }
+        Current { epoch: self.assignment_epoch, state, assigned, revoking: BTreeMap::new(), ..*current }
+    }
+
+    /// Changes what a member owns.
+    pub(super) fn set_current(&mut self, turn: &mut Turn<'_>, member_id: &Str, next: Current) {
+        let Some(member) = self.members.get_mut(member_id) else { return };
+        expensive!(
+            next.epoch >= member.current.epoch || next.epoch == AWAY,
+            "G3: the epoch of a member never falls"
+        );
+        count(&mut self.index.owned, member.current.owned(), -1);
+        count(&mut self.index.owned, next.owned(), 1);
+        member.current = next;
+        member.action_until = NEVER;
+        member.write_current(turn);
+    }
+}

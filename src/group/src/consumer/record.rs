@@ -1,0 +1,253 @@
+//! The records of a consumer group, in Kafka's format and in an order that Kafka can load.
+
+use std::collections::BTreeMap;
+
+use milena_types::TopicId;
+use milena_wire::Str;
+use milena_wire::group_record::GroupRecord;
+use milena_wire::messages::consumer_group_current_member_assignment_key::ConsumerGroupCurrentMemberAssignmentKey;
+use milena_wire::messages::consumer_group_current_member_assignment_value::{
+    ConsumerGroupCurrentMemberAssignmentValue, TopicPartitions,
+};
+use milena_wire::messages::consumer_group_member_metadata_key::ConsumerGroupMemberMetadataKey;
+use milena_wire::messages::consumer_group_metadata_key::ConsumerGroupMetadataKey;
+use milena_wire::messages::consumer_group_metadata_value::ConsumerGroupMetadataValue;
+use milena_wire::messages::consumer_group_partition_metadata_key::ConsumerGroupPartitionMetadataKey;
+use milena_wire::messages::consumer_group_regular_expression_key::ConsumerGroupRegularExpressionKey;
+use milena_wire::messages::consumer_group_regular_expression_value::ConsumerGroupRegularExpressionValue;
+use milena_wire::messages::consumer_group_target_assignment_member_key::ConsumerGroupTargetAssignmentMemberKey;
+use milena_wire::messages::consumer_group_target_assignment_member_value::{
+    ConsumerGroupTargetAssignmentMemberValue, TopicPartition,
+};
+use milena_wire::messages::consumer_group_target_assignment_metadata_key::ConsumerGroupTargetAssignmentMetadataKey;
+use milena_wire::messages::consumer_group_target_assignment_metadata_value::ConsumerGroupTargetAssignmentMetadataValue;
+
+use super::member::{Current, Member, Metadata, State, normalized};
+use super::{Consumer, Partition};
+use crate::turn::Turn;
+
+/// Partitions as messages list them.
+pub(super) fn by_topic(
+    partitions: impl IntoIterator<Item = Partition>,
+) -> impl Iterator<Item = (TopicId, Vec<i32>)> {
+    let mut topics: BTreeMap<TopicId, Vec<i32>> = BTreeMap::new();
+    partitions.into_iter().for_each(|(topic, index)| topics.entry(topic).or_default().push(index));
+    topics.into_iter()
+}
+
+/// The partitions of one topic in a message.
+pub(super) fn of_topic(topic: TopicId, indexes: &[i32]) -> impl Iterator<Item = Partition> {
+    indexes.iter().map(move |index| (topic, *index))
+}
+
+impl Member {
+    fn metadata_record(&self, group_id: &Str, value: Option<Metadata>) -> GroupRecord {
+        let key = ConsumerGroupMemberMetadataKey { group_id: group_id.clone(), member_id: self.id.clone() };
+        GroupRecord::ConsumerGroupMemberMetadata(key, value)
+    }
+
+    fn target_record(
+        &self,
+        group_id: &Str,
+        value: Option<ConsumerGroupTargetAssignmentMemberValue>,
+    ) -> GroupRecord {
+        let key =
+            ConsumerGroupTargetAssignmentMemberKey { group_id: group_id.clone(), member_id: self.id.clone() };
+        GroupRecord::ConsumerGroupTargetAssignmentMember(key, value)
+    }
+
+    fn current_record(
+        &self,
+        group_id: &Str,
+        value: Option<ConsumerGroupCurrentMemberAssignmentValue>,
+    ) -> GroupRecord {
+        let key = ConsumerGroupCurrentMemberAssignmentKey {
+            group_id: group_id.clone(),
+            member_id: self.id.clone(),
+        };
+        GroupRecord::ConsumerGroupCurrentMemberAssignment(key, value)
+    }
+
+    fn tombstones(&self, group_id: &Str) -> [GroupRecord; 3] {
+        [
+            self.current_record(group_id, None),
+            self.target_record(group_id, None),
+            self.metadata_record(group_id, None),
+        ]
+    }
+
+    pub(super) fn delete(&self, turn: &mut Turn<'_>) {
+        self.tombstones(turn.group_id).into_iter().for_each(|tombstone| turn.write(tombstone));
+    }
+
+    pub(super) fn write_all(&self, turn: &mut Turn<'_>) {
+        self.write_metadata(turn);
+        self.write_target(turn);
+        self.write_current(turn);
+    }
+
+    pub(super) fn write_metadata(&self, turn: &mut Turn<'_>) {
+        turn.write(self.metadata_record(turn.group_id, Some(self.metadata.clone())));
+    }
+
+    pub(super) fn write_target(&self, turn: &mut Turn<'_>) {
+        let topic = |(topic_id, partitions)| TopicPartition { topic_id, partitions, ..Default::default() };
+        let topic_partitions = by_topic(self.target.iter().copied()).map(topic).collect();
+        let value = ConsumerGroupTargetAssignmentMemberValue { topic_partitions, ..Default::default() };
+        turn.write(self.target_record(turn.group_id, Some(value)));
+    }
+
+    pub(super) fn write_current(&self, turn: &mut Turn<'_>) {
+        let topics = |epochs: &BTreeMap<Partition, i32>| {
+            let topics = by_topic(epochs.keys().copied()).map(|(topic_id, partitions)| {
+                let assignment_epochs =
+                    Some(of_topic(topic_id, &partitions).map(|one| epochs[&one]).collect());
+                TopicPartitions { topic_id, partitions, assignment_epochs, ..Default::default() }
+            });
+            topics.collect()
+        };
+        let value = ConsumerGroupCurrentMemberAssignmentValue {
+            member_epoch: self.current.epoch,
+            previous_member_epoch: self.current.previous_epoch,
+            state: self.current.state as i8,
+            assigned_partitions: topics(&self.current.assigned),
+            partitions_pending_revocation: topics(&self.current.revoking),
+            ..Default::default()
+        };
+        turn.write(self.current_record(turn.group_id, Some(value)));
+    }
+}
+
+fn recorded_current(value: &ConsumerGroupCurrentMemberAssignmentValue) -> Current {
+    let partitions = |topics: &[TopicPartitions]| {
+        let all = topics.iter().flat_map(|topic| {
+            // older versions of Kafka write no epochs
+            let epochs = topic.assignment_epochs.iter().flatten().copied();
+            of_topic(topic.topic_id, &topic.partitions)
+                .zip(epochs.chain(std::iter::repeat(value.member_epoch.max(0))))
+        });
+        all.collect()
+    };
+    Current {
+        epoch: value.member_epoch,
+        previous_epoch: value.previous_member_epoch,
+        state: match value.state {
+            0 => State::Stable,
+            1 => State::Unrevoked,
+            // also states of newer versions, since the next heartbeat computes this one again
+            _ => State::Unreleased,
+        },
+        assigned: partitions(&value.assigned_partitions),
+        revoking: partitions(&value.partitions_pending_revocation),
+    }
+}
+
+fn pattern_record(
+    group_id: &Str,
+    pattern: &Str,
+    value: Option<ConsumerGroupRegularExpressionValue>,
+) -> GroupRecord {
+    let key =
+        ConsumerGroupRegularExpressionKey { group_id: group_id.clone(), regular_expression: pattern.clone() };
+    GroupRecord::ConsumerGroupRegularExpression(key, value)
+}
+
+/// Writes the topics of a pattern, or deletes it.
+pub(super) fn write_pattern(turn: &mut Turn<'_>, pattern: &Str, topics: Option<Vec<Str>>) {
+    // Kafka's version is the offset of the last record
+    let (version, timestamp) = (turn.cluster.version() - 1, turn.now.wall.get());
+    let value = topics.map(|topics| ConsumerGroupRegularExpressionValue {
+        topics,
+        version,
+        timestamp,
+        ..Default::default()
+    });
+    turn.write(pattern_record(turn.group_id, pattern, value));
+}
+
+impl Consumer {
+    pub(super) fn write_epoch(&self, turn: &mut Turn<'_>) {
+        let key = ConsumerGroupMetadataKey { group_id: turn.group_id.clone() };
+        let value = ConsumerGroupMetadataValue {
+            epoch: self.epoch,
+            metadata_hash: self.metadata_hash,
+            ..Default::default()
+        };
+        turn.write(GroupRecord::ConsumerGroupMetadata(key, Some(value)));
+    }
+
+    pub(super) fn write_assignment_epoch(&self, turn: &mut Turn<'_>) {
+        let key = ConsumerGroupTargetAssignmentMetadataKey { group_id: turn.group_id.clone() };
+        let value = ConsumerGroupTargetAssignmentMetadataValue {
+            assignment_epoch: self.assignment_epoch,
+            assignment_timestamp: self.assigned_at,
+            ..Default::default()
+        };
+        turn.write(GroupRecord::ConsumerGroupTargetAssignmentMetadata(key, Some(value)));
+    }
+
+    pub(super) fn all_tombstones(&self, id: &Str) -> Vec<GroupRecord> {
+        let mut all: Vec<GroupRecord> =
+            self.members.values().flat_map(|member| member.tombstones(id)).collect();
+        all.extend(self.patterns.resolved.keys().map(|pattern| pattern_record(id, pattern, None)));
+        let key = ConsumerGroupTargetAssignmentMetadataKey { group_id: id.clone() };
+        all.push(GroupRecord::ConsumerGroupTargetAssignmentMetadata(key, None));
+        if self.has_partition_metadata {
+            let key = ConsumerGroupPartitionMetadataKey { group_id: id.clone() };
+            all.push(GroupRecord::ConsumerGroupPartitionMetadata(key, None));
+        }
+        all.push(GroupRecord::ConsumerGroupMetadata(ConsumerGroupMetadataKey { group_id: id.clone() }, None));
+        all
+    }
+
+    /// Takes a record while the log is loaded.
+    pub(super) fn take_record(&mut self, record: &GroupRecord) {
+        match record {
+            GroupRecord::ConsumerGroupMetadata(_, Some(value)) => {
+                (self.epoch, self.metadata_hash) = (value.epoch, value.metadata_hash);
+            }
+            GroupRecord::ConsumerGroupTargetAssignmentMetadata(_, Some(value)) => {
+                (self.assignment_epoch, self.assigned_at) =
+                    (value.assignment_epoch, value.assignment_timestamp);
+            }
+            GroupRecord::ConsumerGroupPartitionMetadata(_, value) => {
+                self.has_partition_metadata = value.is_some()
+            }
+            GroupRecord::ConsumerGroupMemberMetadata(key, Some(value)) => {
+                self.recorded_member(&key.member_id).metadata = normalized(value.clone());
+            }
+            GroupRecord::ConsumerGroupMemberMetadata(key, None) => _ = self.members.remove(&key.member_id),
+            GroupRecord::ConsumerGroupTargetAssignmentMember(key, Some(value)) => {
+                let target = value
+                    .topic_partitions
+                    .iter()
+                    .flat_map(|topic| of_topic(topic.topic_id, &topic.partitions));
+                self.recorded_member(&key.member_id).target = target.collect();
+            }
+            GroupRecord::ConsumerGroupTargetAssignmentMember(key, None) => {
+                self.members.entry(key.member_id.clone()).and_modify(|member| member.target.clear());
+            }
+            GroupRecord::ConsumerGroupCurrentMemberAssignment(key, Some(value)) => {
+                self.recorded_member(&key.member_id).current = recorded_current(value);
+            }
+            GroupRecord::ConsumerGroupCurrentMemberAssignment(key, None) => {
+                self.members
+                    .entry(key.member_id.clone())
+                    .and_modify(|member| member.current = Current::default());
+            }
+            GroupRecord::ConsumerGroupRegularExpression(key, Some(value)) => {
+                let mut topics: Vec<Str> = value.topics.iter().map(Str::detached).collect();
+                topics.sort();
+                self.patterns.resolved.insert(key.regular_expression.detached(), topics);
+            }
+            GroupRecord::ConsumerGroupRegularExpression(key, None) => {
+                self.patterns.resolved.remove(&key.regular_expression);
+            }
+            _ => {}
+        }
+    }
+
+    fn recorded_member(&mut self, member_id: &Str) -> &mut Member {
+        self.members.entry(member_id.detached()).or_insert_with_key(Member::new)
+    }
+}

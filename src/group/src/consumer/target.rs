@@ -1,0 +1,102 @@
+//! The group epoch and the target assignment: when they change, and what the assignor is given.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use milena_config::{Assignor, ConsumerGroupConfig};
+use milena_probe::expensive;
+use milena_wire::Str;
+
+use super::assignors::{Subscriber, Topic, assign, is_complete};
+use super::{Consumer, Member};
+use crate::cluster::metadata_hash;
+use crate::turn::Turn;
+
+/// A group that does not change itself looks at new metadata at most this often.
+const REFRESH_INTERVAL: Duration = Duration::from_millis(250);
+
+impl Consumer {
+    /// Begins a new group epoch if a member `is_changed` or the topics are, and computes the target assignment if it is
+    /// due.
+    pub(super) fn update_target(
+        &mut self,
+        turn: &mut Turn<'_>,
+        config: &ConsumerGroupConfig,
+        mut is_changed: bool,
+    ) {
+        let (version, now) = (turn.cluster.version(), turn.time());
+        let age = u64::try_from(turn.now.wall.get().saturating_sub(self.assigned_at));
+        // a time in the future is from the clock of another broker
+        let may_assign = !age.is_ok_and(|age| Duration::from_millis(age) < config.assignment_interval);
+        let is_stale =
+            self.refreshed.is_none_or(|(seen, at)| seen != version && at.after(REFRESH_INTERVAL) <= now);
+        if is_changed || is_stale || (may_assign && self.assignment_epoch < self.epoch) {
+            self.refreshed = Some((version, now));
+            self.patterns.follow(turn, &self.index.patterns);
+            is_changed |= self.patterns.resolve(turn);
+            if is_changed || self.hash(turn) != self.metadata_hash {
+                self.next_epoch(turn);
+            }
+        }
+        if may_assign && self.assignment_epoch < self.epoch {
+            self.compute_target(turn, self.assignor(config));
+        }
+    }
+
+    fn hash(&self, turn: &Turn<'_>) -> i64 {
+        metadata_hash(turn.cluster, self.subscribed_topics().into_iter())
+    }
+
+    pub(super) fn next_epoch(&mut self, turn: &mut Turn<'_>) {
+        self.epoch = self.epoch.saturating_add(1);
+        self.metadata_hash = self.hash(turn);
+        self.write_epoch(turn);
+    }
+
+    /// The assignor that most members ask for; of several, the first in the broker's list.
+    pub(super) fn assignor(&self, config: &ConsumerGroupConfig) -> Assignor {
+        let wishes = || self.members.values().filter_map(|member| member.metadata.server_assignor.as_deref());
+        let votes = |assignor: &Assignor| wishes().filter(|name| *name == assignor.name()).count();
+        config.assignors.iter().copied().rev().max_by_key(votes).unwrap_or(Assignor::Uniform)
+    }
+
+    /// The topics of a member. One that it names and that its pattern matches comes twice.
+    pub(super) fn topics_of<'a>(&'a self, member: &'a Member) -> impl Iterator<Item = &'a Str> {
+        let matched = member.pattern().and_then(|pattern| self.patterns.resolved.get(pattern));
+        member.metadata.subscribed_topic_names.iter().chain(matched.into_iter().flatten())
+    }
+
+    fn compute_target(&mut self, turn: &mut Turn<'_>, assignor: Assignor) {
+        let mut members: Vec<&Member> = self.members.values().map(|member| &**member).collect();
+        // static members keep their places, and so their ranges, when their member ids change
+        members.sort_by_key(|member| (member.metadata.instance_id.is_none(), &member.metadata.instance_id));
+        let mut by_name: BTreeMap<&Str, Vec<usize>> = BTreeMap::new();
+        for (place, member) in members.iter().enumerate() {
+            self.topics_of(member).for_each(|name| by_name.entry(name).or_default().push(place));
+        }
+        let topics = by_name.into_iter().filter_map(|(name, mut subscribers)| {
+            subscribers.dedup();
+            turn.cluster.topic(name).map(|topic| Topic {
+                id: topic.id,
+                partitions: topic.partitions,
+                subscribers,
+            })
+        });
+        let topics: Vec<Topic> = topics.collect();
+        let subscribers = members
+            .iter()
+            .map(|member| Subscriber { rack: member.metadata.rack_id.as_deref(), previous: &member.target });
+        let targets = assign(assignor, turn.cluster, &topics, &subscribers.collect::<Vec<_>>());
+        expensive!(is_complete(&topics, &targets), "G2: each partition is in the target of one subscriber");
+        let member_ids: Vec<Str> = members.iter().map(|member| member.id.clone()).collect();
+        for (member_id, target) in member_ids.iter().zip(targets) {
+            if let Some(member) = self.members.get_mut(member_id).filter(|member| member.target != target) {
+                member.target = target;
+                member.write_target(turn);
+            }
+        }
+        (self.assignment_epoch, self.assigned_at) = (self.epoch, turn.now.wall.get());
+        self.write_assignment_epoch(turn);
+        turn.note(format_args!("epoch {} has {} members", self.epoch, self.members.len()));
+    }
+}

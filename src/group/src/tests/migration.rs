@@ -1,0 +1,249 @@
+//! Groups with members of the classic and the consumer protocol, and the change of a group between them.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use bytes::Bytes;
+use milena_types::ErrorCode;
+use milena_wire::messages::consumer_protocol_assignment::{
+    ConsumerProtocolAssignment, TopicPartition as Assigned,
+};
+use milena_wire::messages::consumer_protocol_subscription::{
+    ConsumerProtocolSubscription, TopicPartition as Owned,
+};
+use milena_wire::messages::heartbeat_request::HeartbeatRequest;
+use milena_wire::messages::join_group_request::{JoinGroupRequest, JoinGroupRequestProtocol};
+use milena_wire::messages::join_group_response::JoinGroupResponse;
+use milena_wire::messages::sync_group_request::{SyncGroupRequest, SyncGroupRequestAssignment};
+use milena_wire::{Str, decode_prefix, encode};
+use proptest::prelude::*;
+
+use super::consumer_groups::{full, join, result, world};
+use super::{World, caller, member_of};
+use crate::{Record, Reply, Request};
+
+/// A cooperative consumer of `orders`.
+#[derive(Clone, Default, Debug)]
+struct Client {
+    id: Str,
+    epoch: i32,
+    owned: Vec<i32>,
+}
+
+impl Client {
+    fn join(&mut self, world: &mut World) -> JoinGroupResponse {
+        let owned_partitions = vec![Owned { topic: "orders".into(), partitions: self.owned.clone() }];
+        let subscription = ConsumerProtocolSubscription {
+            topics: vec!["orders".into()],
+            owned_partitions,
+            ..Default::default()
+        };
+        let metadata = Bytes::from([&[0, 1][..], &encode(&subscription, 1).unwrap()].concat());
+        let request = JoinGroupRequest {
+            group_id: "g".into(),
+            member_id: self.id.clone(),
+            session_timeout_ms: 45_000,
+            rebalance_timeout_ms: 30_000,
+            protocol_type: "consumer".into(),
+            protocols: vec![JoinGroupRequestProtocol {
+                name: "sticky".into(),
+                metadata,
+                ..Default::default()
+            }],
+            ..Default::default()
+        };
+        world.send(Request::JoinGroup { caller: caller("old", 9), entropy: [0, world.next_token], request });
+        if world.replies.is_empty() {
+            world.pass(world.settings.initial_rebalance_delay);
+        }
+        let Some((_, Reply::JoinGroup(joined))) = world.replies.pop() else {
+            panic!("the join was not answered")
+        };
+        (self.id, self.epoch) = (joined.member_id.clone(), joined.generation_id);
+        joined
+    }
+
+    /// Returns its assignment. As the leader, it assigns itself `partitions`.
+    fn sync(&self, world: &mut World, partitions: &[i32]) -> Result<Vec<i32>, ErrorCode> {
+        let assigned_partitions = vec![Assigned { topic: "orders".into(), partitions: partitions.to_vec() }];
+        let own = encode(&ConsumerProtocolAssignment { assigned_partitions, user_data: None }, 1).unwrap();
+        let assignment = Bytes::from([&[0, 1][..], &own].concat());
+        let request = SyncGroupRequest {
+            group_id: "g".into(),
+            generation_id: self.epoch,
+            member_id: self.id.clone(),
+            assignments: vec![SyncGroupRequestAssignment {
+                member_id: self.id.clone(),
+                assignment,
+                ..Default::default()
+            }],
+            ..Default::default()
+        };
+        let Reply::SyncGroup(synced) = world.ask(Request::SyncGroup(request)) else {
+            panic!("another reply")
+        };
+        result(synced.error_code)?;
+        let assignment: ConsumerProtocolAssignment =
+            decode_prefix(&mut synced.assignment.slice(2..), 1).unwrap();
+        Ok(assignment.assigned_partitions.into_iter().flat_map(|topic| topic.partitions).collect())
+    }
+
+    fn heartbeat(&self, world: &mut World) -> Result<(), ErrorCode> {
+        let request = HeartbeatRequest {
+            group_id: "g".into(),
+            generation_id: self.epoch,
+            member_id: self.id.clone(),
+            ..Default::default()
+        };
+        let Reply::Heartbeat(response) = world.ask(Request::Heartbeat(request)) else {
+            panic!("another reply")
+        };
+        result(response.error_code)
+    }
+
+    /// Follows the request of a heartbeat to join again.
+    fn rejoin(&mut self, world: &mut World) -> (i32, Vec<i32>) {
+        assert_eq!(self.heartbeat(world), Err(ErrorCode::RebalanceInProgress));
+        self.join(world);
+        self.owned = self.sync(world, &[]).unwrap();
+        (self.epoch, self.owned.clone())
+    }
+}
+
+/// The only member of a classic group.
+fn classic_leader(world: &mut World) -> Client {
+    let mut old = Client::default();
+    old.join(world);
+    old.join(world);
+    old.owned = old.sync(world, &[0, 1, 2, 3]).unwrap();
+    old
+}
+
+fn type_and_state(world: &World) -> (&'static str, &'static str) {
+    (world.groups.groups["g"].type_name(), world.groups.groups["g"].state())
+}
+
+#[test]
+fn a_group_changes_its_protocol_in_both_directions_while_a_member_keeps_partitions() {
+    let world = &mut world();
+    let mut old = classic_leader(world);
+    assert_eq!(world.step(join("new")), Ok((3, vec![])));
+    world.fail_over();
+    assert_eq!(old.rejoin(world), (1, vec![0, 1]));
+    assert_eq!(world.step(full("new", 3, &[])), Ok((3, vec![])));
+    assert_eq!(old.rejoin(world), (3, vec![0, 1]));
+    assert_eq!(world.step(full("new", 3, &[])), Ok((3, vec![2, 3])));
+    assert_eq!((old.heartbeat(world), type_and_state(world)), (Ok(()), ("consumer", "Stable")));
+
+    world.step(full("new", -1, &[])).unwrap();
+    assert_eq!(old.rejoin(world), (4, vec![0, 1, 2, 3]));
+    assert_eq!(old.heartbeat(world), Err(ErrorCode::RebalanceInProgress));
+    assert_eq!(type_and_state(world), ("classic", "PreparingRebalance"));
+    assert_eq!(world.step(full("new", 3, &[2, 3])), Err(ErrorCode::UnknownMemberId));
+    world.fail_over();
+    assert_eq!((old.sync(world, &[]), type_and_state(world)), (Ok(vec![0, 1, 2, 3]), ("classic", "Stable")));
+    let joined = old.join(world);
+    assert_eq!((joined.leader, joined.generation_id), (old.id, 5));
+}
+
+#[test]
+fn an_upgrade_waits_for_a_cooperative_revocation() {
+    let world = &mut world();
+    let mut old = classic_leader(world);
+    old.join(world);
+    let kept = old.sync(world, &[0, 1]).unwrap();
+    assert_eq!(world.step(join("new")), Ok((4, vec![])));
+    old.owned = kept;
+    old.rejoin(world);
+    assert_eq!(world.step(full("new", 4, &[])), Ok((4, vec![2, 3])));
+}
+
+#[test]
+fn a_classic_member_needs_an_id_follows_and_has_its_epoch_as_generation() {
+    let world = &mut world();
+    world.step(join("new")).unwrap();
+    let mut old = Client::default();
+    assert_eq!(result(old.join(world).error_code), Err(ErrorCode::MemberIdRequired));
+    let joined = old.join(world);
+    assert_eq!((joined.generation_id, &*joined.leader, joined.members.len()), (3, "", 0));
+    let member = world.consumer_group().members.remove(1);
+    assert_eq!((member.member_epoch, member.member_type), (3, 0));
+    assert_eq!(Client { epoch: 2, ..old.clone() }.heartbeat(world), Err(ErrorCode::IllegalGeneration));
+    world.pass(Duration::from_secs(31));
+    assert_eq!(old.heartbeat(world), Err(ErrorCode::UnknownMemberId), "it did not sync in time");
+}
+
+#[test]
+fn a_refused_upgrade_names_its_reason_and_changes_nothing() {
+    for (protocol_type, is_allowed, reason) in
+        [("consumer", false, "disabled"), ("connect", true, "does not use"), ("consumer", true, "malformed")]
+    {
+        let world = &mut world();
+        world.change_cluster(|cluster| cluster.config.consumer.allows_upgrade = is_allowed);
+        member_of(world, "g", protocol_type);
+        let response = world.response(join("new"));
+        assert_eq!(result(response.error_code), Err(ErrorCode::GroupIdNotFound));
+        assert!(response.error_message.unwrap().contains(reason), "{reason}");
+        assert_eq!((type_and_state(world), world.log.len()), (("classic", "Stable"), 1));
+    }
+}
+
+/// Keeps the last record of each key.
+fn compact(log: &mut Vec<Record>) {
+    let mut keys = BTreeSet::new();
+    log.reverse();
+    log.retain(|record| matches!(record, Record::Plain(of) if keys.insert(of.encode(record.value_version()).unwrap().key)));
+    log.reverse();
+}
+
+/// One exchange of a member. `false`: it revokes nothing yet.
+fn poll(world: &mut World, client: &mut Client, revokes: bool) {
+    let assigned = if client.id.starts_with("new") {
+        let (epoch, assigned) = world.step(full(&client.id, client.epoch, &client.owned)).unwrap();
+        client.epoch = epoch;
+        assigned
+    } else {
+        if client.heartbeat(world).is_err() {
+            assert_eq!(client.join(world).error_code, 0);
+        }
+        client.sync(world, &[]).unwrap()
+    };
+    if revokes || client.owned.iter().all(|one| assigned.contains(one)) {
+        client.owned = assigned;
+    }
+}
+
+proptest! {
+    #[test]
+    fn mixed_groups_converge_and_never_share_a_partition(steps in prop::collection::vec((0..5usize, 0..9), 0..80)) {
+        let world = &mut world();
+        let mut clients = ["new0", "new1", "new2", "old0", "old1"].map(|id| Client { id: id.into(), ..Client::default() });
+        poll(world, &mut clients[0], true);
+        for (index, action) in steps {
+            let client = &mut clients[index];
+            match action {
+                // the response is lost
+                0 | 1 => poll(world, &mut client.clone(), true),
+                2 if index > 0 => {
+                    let _ = world.step(full(&client.id, -1, &[]));
+                    (client.epoch, client.owned) = (0, vec![]);
+                }
+                3 => {
+                    let before = world.consumer_group();
+                    compact(&mut world.log);
+                    world.fail_over();
+                    prop_assert_eq!(world.consumer_group(), before);
+                }
+                4 => world.change_cluster(|cluster| cluster.topics.get_mut("orders").unwrap().1 += 1),
+                _ => poll(world, client, action > 5),
+            }
+            let mut seen = BTreeSet::new();
+            prop_assert!(clients.iter().flat_map(|client| &client.owned).all(|one| seen.insert(one)), "{clients:?}");
+        }
+        world.pass(Duration::from_secs(1));
+        (0..25).for_each(|turn| poll(world, &mut clients[turn % 5], true));
+        prop_assert_eq!(type_and_state(world), ("consumer", "Stable"));
+        let owned: BTreeSet<i32> = clients.into_iter().flat_map(|client| client.owned).collect();
+        prop_assert!(owned.into_iter().eq(0..world.cluster.topics["orders"].1));
+    }
+}

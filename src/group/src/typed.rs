@@ -1,0 +1,119 @@
+//! Groups of other types than the classic one, and what the common rules need of each type.
+//!
+//! A decision about such a group changes its state directly and writes the matching records. The records are applied
+//! only when the log is loaded.
+
+use std::ops::{Deref, DerefMut};
+
+use milena_types::{ErrorCode, Instant};
+use milena_wire::Str;
+use milena_wire::group_record::GroupRecord;
+use milena_wire::messages::offset_commit_request::OffsetCommitRequest;
+
+use crate::classic::Subscriptions;
+use crate::consumer::Consumer;
+use crate::foreign::Foreign;
+use crate::turn::Turn;
+
+/// The types of groups beside the classic one.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum GroupType {
+    Consumer,
+    Share,
+    Streams,
+}
+
+impl GroupType {
+    /// Kafka's name of the type, which is also that of its protocol.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            GroupType::Consumer => "consumer",
+            GroupType::Share => "share",
+            GroupType::Streams => "streams",
+        }
+    }
+}
+
+/// How offsets are committed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum CommitKind {
+    /// With this version of OffsetCommit.
+    Plain {
+        version: i16,
+    },
+    Transactional,
+}
+
+/// The members of a group of one type.
+pub(crate) trait Membership {
+    fn group_type(&self) -> GroupType;
+    /// Kafka's name of the state.
+    fn state(&self) -> &'static str;
+    fn has_members(&self) -> bool;
+    /// Takes a record of the log. After a compaction, records come in any order.
+    fn load(&mut self, record: &GroupRecord);
+    /// Starts the timers when the log is loaded.
+    fn activate(&mut self, turn: &mut Turn<'_>);
+    /// No deadline of the group is earlier.
+    fn next_check(&self) -> Instant;
+    /// Does what is due, and moves [`Membership::next_check`] into the future.
+    fn expire(&mut self, turn: &mut Turn<'_>);
+    /// Checks whether the member in `request` may commit these offsets.
+    fn check_commit(&self, request: &OffsetCommitRequest, kind: CommitKind) -> Result<(), ErrorCode>;
+    /// Checks whether a member may read offsets.
+    fn check_fetch(&self, member_id: &Str, epoch: i32) -> Result<(), ErrorCode>;
+    /// The topics whose offsets must stay.
+    fn subscriptions(&self) -> Subscriptions;
+    /// The records that delete the group. That of the group itself is the last.
+    fn tombstones(&self, group_id: &Str) -> Vec<GroupRecord>;
+    /// Checks the invariants. Returns the first contradiction.
+    fn check(&self) -> Result<(), String>;
+}
+
+/// A group of another type than the classic one.
+#[derive(Clone, Debug)]
+#[allow(clippy::large_enum_variant, reason = "the whole value is boxed")]
+pub(crate) enum Typed {
+    Consumer(Consumer),
+    Foreign(Foreign),
+}
+
+impl Typed {
+    /// A group without members.
+    pub(crate) fn new(group_type: GroupType) -> Typed {
+        match group_type {
+            GroupType::Consumer => Typed::Consumer(Consumer::default()),
+            GroupType::Share | GroupType::Streams => Typed::Foreign(Foreign::new(group_type)),
+        }
+    }
+
+    /// Whether a group of another type can take over the id. The state of share groups is also in another topic.
+    pub(crate) fn is_replaceable(&self) -> bool {
+        self.group_type() != GroupType::Share && !self.has_members()
+    }
+
+    /// Writes the records that delete the group.
+    pub(crate) fn delete(&self, turn: &mut Turn<'_>) {
+        self.tombstones(turn.group_id).into_iter().for_each(|tombstone| turn.write(tombstone));
+    }
+}
+
+impl Deref for Typed {
+    type Target = dyn Membership;
+
+    fn deref(&self) -> &Self::Target {
+        match self {
+            Typed::Consumer(group) => group,
+            Typed::Foreign(group) => group,
+        }
+    }
+}
+
+impl DerefMut for Typed {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        match self {
+            Typed::Consumer(group) => group,
+            Typed::Foreign(group) => group,
+        }
+    }
+}
