@@ -11,7 +11,7 @@ use milena_wire::messages::consumer_group_heartbeat_response::{
     Assignment, ConsumerGroupHeartbeatResponse, TopicPartitions,
 };
 
-use super::member::{AWAY, Current, Member, Metadata, State};
+use super::member::{AWAY, Current, Member, Metadata, State, blank};
 use super::reconcile::Report;
 use super::record::{by_topic, of_topic};
 use super::{Consumer, Refusal};
@@ -128,7 +128,7 @@ fn new_metadata(
     if says_nothing && known.is_some() {
         return None;
     }
-    let before = known.map(|known| known.metadata.clone()).unwrap_or_default();
+    let before = known.map_or_else(blank, |known| known.metadata.clone());
     Some(Metadata {
         instance_id: request.instance_id.clone().or(before.instance_id),
         rack_id: request.rack_id.clone().or(before.rack_id),

@@ -77,7 +77,7 @@ impl Member {
     pub(super) fn new(id: &Str) -> Box<Member> {
         Box::new(Member {
             id: id.detached(),
-            metadata: Metadata { classic_member_metadata: None, ..Metadata::default() },
+            metadata: blank(),
             target: BTreeSet::new(),
             current: Current::default(),
             session_until: NEVER,
@@ -135,6 +135,17 @@ fn bytes(member_id: &Str, metadata: &Metadata) -> usize {
         [Some(&metadata.client_id), metadata.instance_id.as_ref(), metadata.subscribed_topic_regex.as_ref()];
     let texts: usize = texts.into_iter().flatten().map(|text| text.len()).sum();
     RECORDS_PER_MEMBER * (RECORD_BYTES + member_id.len()) + protocols + texts
+}
+
+/// The metadata of a member that has said nothing. The record's own defaults are empty values, not absent ones.
+pub(super) fn blank() -> Metadata {
+    Metadata {
+        instance_id: None,
+        rack_id: None,
+        server_assignor: None,
+        classic_member_metadata: None,
+        ..Metadata::default()
+    }
 }
 
 /// Sorts the topics, and copies all texts out of the request or the log.
