@@ -5,6 +5,7 @@ use std::fmt;
 
 use milena_types::Offset;
 
+use super::OfHeartbeats;
 use crate::workload::{PlanPartition, RecordId};
 
 /// A process of a member of a group.
@@ -95,6 +96,8 @@ pub struct GroupState {
 /// An event of groups.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum OfGroup {
+    /// An event of members that send their own heartbeats (KIP-848).
+    Heartbeats(OfHeartbeats),
     /// The members have committed the ends of these partitions, and nothing is written any more.
     AtEnd {
         /// The partitions that the group reads.
@@ -150,6 +153,7 @@ impl fmt::Display for OfRegister {
 impl fmt::Display for OfGroup {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            OfGroup::Heartbeats(what) => write!(f, "{what:?}"),
             OfGroup::AtEnd { partitions } => write!(f, "ends committed:{},", list(partitions)),
             OfGroup::State { told, .. } => {
                 write!(f, "state: {} offsets and {} members", told.offsets.len(), told.members.len())

@@ -42,6 +42,7 @@ mod order;
 mod producer_id;
 mod quorum_back;
 mod reborn;
+mod reconciliation;
 mod refusals;
 mod repeatable_read;
 mod replicas_differ;
@@ -60,6 +61,7 @@ pub use observation::{
     Counted, EpochsKnown, KeyedRecord, Keys, LogBatch, Observation, OfConfig, OfId, OfMetadata, ReadRecord,
     Rot, Shown, Wanted,
 };
+pub use reconciliation::{DescribedMember, OfHeartbeats};
 pub use rule::{ALWAYS, Rule, UNLESS_CORRUPTED, UNLESS_DISKS_LOST, WITHIN_PROMISES};
 
 use crate::plan::Plan;
@@ -131,6 +133,7 @@ oracles! {
     metadata_agrees,
     metadata_sound,
     one_owner,
+    reconciliation,
     member_polls,
     missed_by_group,
     committed_offset,

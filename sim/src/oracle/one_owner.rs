@@ -18,13 +18,17 @@ pub(super) const RULE: Rule = Rule {
 
 /// Creates it for a run of a plan.
 pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
-    Box::new(OneOwner { owners: BTreeMap::new(), may_restart: plan.offsets_expire() })
+    Box::new(OneOwner {
+        owners: BTreeMap::new(),
+        may_restart: plan.offsets_expire() || plan.mixes_protocols(),
+    })
 }
 
 pub(super) struct OneOwner {
     /// The owner of each partition by group and generation.
     owners: BTreeMap<(u16, i32, PlanPartition), MemberId>,
-    /// Whether groups are deleted with their expired offsets. Their generations then start again.
+    /// Whether groups are deleted with their expired offsets, or change their protocol while they are empty.
+    /// Their generations then start again.
     may_restart: bool,
 }
 

@@ -2,13 +2,16 @@
 //! without being members, and the settings of group coordinators. All of it has one random stream and is added to a
 //! complete plan, so that seeds without groups stay as they are.
 
+use super::consumer_groups::use_consumer_protocol;
 use super::{Args, Plan};
 use crate::entropy::{Ratio, Salt, Stream};
 use crate::fault::{DataLoss, Fault};
-use crate::workload::{Act, COMMIT_OFFSETS, COMPACT_GROUPS, DISTURB_MEMBER, GROUP_MEMBER};
+use crate::workload::{Act, COMMIT_OFFSETS, COMPACT_GROUPS, DISTURB_MEMBER, GROUP_MEMBER, HEARTBEATS};
 
-/// How many seeds have consumer groups.
+/// How many seeds have classic groups.
 const GROUPS: Ratio = Ratio::new(1, 4);
+/// How many of the other seeds have groups of the consumer protocol (KIP-848).
+const CONSUMER_GROUPS: Ratio = Ratio::new(1, 5);
 /// The most members of a group.
 const MEMBERS_MAX: u64 = 3;
 /// The most processes of one member, one after the other.
@@ -35,7 +38,9 @@ const REPLICAS: &str = "offsets.topic.replication.factor";
 impl Plan {
     /// Whether clients use group coordinators.
     pub(crate) fn has_groups(&self) -> bool {
-        self.acts.iter().any(|act| act.kind == GROUP_MEMBER || act.kind == COMMIT_OFFSETS)
+        self.acts
+            .iter()
+            .any(|act| act.kind == GROUP_MEMBER || act.kind == COMMIT_OFFSETS || act.kind == HEARTBEATS)
     }
 
     /// Whether the offsets of groups without members expire during the run.
@@ -65,7 +70,8 @@ impl Plan {
 /// Adds the groups of the plan's seed, if it has some.
 pub(super) fn with_groups(mut plan: Plan) -> Plan {
     let mut random = Stream::new(plan.seed, Salt::Workload, "groups");
-    if !random.chance(GROUPS) {
+    let is_classic = random.chance(GROUPS);
+    if !is_classic && !random.chance(CONSUMER_GROUPS) {
         return plan;
     }
     let mut draw =
@@ -79,6 +85,9 @@ pub(super) fn with_groups(mut plan: Plan) -> Plan {
     draw.compaction();
     settings(&mut plan, &mut draw.random);
     plan.acts.append(&mut draw.acts);
+    if !is_classic {
+        use_consumer_protocol(&mut plan);
+    }
     plan.acts.sort_by_key(|act| act.at_us);
     plan.faults.sort_by_key(|fault| fault.at_us);
     plan
@@ -218,7 +227,7 @@ mod tests {
             with += u32::from(plan.has_groups());
             expiring += u32::from(plan.offsets_expire());
         }
-        assert!((50..100).contains(&with) && expiring > 10, "{with} {expiring}");
+        assert!((90..150).contains(&with) && expiring > 10, "{with} {expiring}");
     }
 
     #[test]

@@ -4,6 +4,7 @@
 
 mod args;
 mod check;
+mod consumer_groups;
 mod draw;
 mod error;
 mod fingerprint;

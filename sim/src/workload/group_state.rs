@@ -68,7 +68,14 @@ fn apply(states: &mut States, record: &Record) {
             let members = members.map(|member| member.member_id.to_string()).collect();
             states.entry(key.group.to_string()).or_default().members = members;
         }
-        // no client of the simulator has groups of other types
+        Ok(GroupRecord::ConsumerGroupMemberMetadata(key, value)) => {
+            let members = &mut states.entry(key.group_id.to_string()).or_default().members;
+            match value {
+                Some(_) => members.insert(key.member_id.to_string()),
+                None => members.remove(key.member_id.as_str()),
+            };
+        }
+        // the other records change neither offsets nor members
         _ => {}
     }
 }

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use milena_client::{
-    Assignor, Consumer, ConsumerConfig, ConsumerError, ConsumerEvent, OffsetReset, RecordBatch,
-    TopicPartition,
+    Assignor, Consumer, ConsumerConfig, ConsumerError, ConsumerEvent, GroupProtocol, OffsetReset,
+    RecordBatch, TopicPartition,
 };
 use milena_runtime::Runtime;
 
@@ -41,6 +41,7 @@ pub(crate) struct MemberPlan {
     topics: (u16, u16),
     session: Duration,
     assignors: Vec<Assignor>,
+    protocol: GroupProtocol,
     /// The number in its `group.instance.id`; 0 for a dynamic member.
     instance: u16,
     /// The interval of automatic commits. Without one, the application commits after each batch.
@@ -66,6 +67,10 @@ impl MemberPlan {
             topics: (number("topic") as u16, number("topics") as u16),
             session: Duration::from_millis(number("session_ms").max(1)),
             assignors,
+            protocol: match word("assignor").strip_prefix("server-") {
+                Some(name) => GroupProtocol::Consumer { assignor: Some(name.to_owned()) },
+                None => GroupProtocol::Classic,
+            },
             instance: number("instance") as u16,
             auto_commit: Some(Duration::from_millis(number("commit_ms")))
                 .filter(|interval| !interval.is_zero()),
@@ -78,6 +83,10 @@ impl MemberPlan {
     /// The member that `act` starts, if it does.
     pub(crate) fn of(act: &Act) -> Option<MemberPlan> {
         (act.kind == GROUP_MEMBER).then(|| MemberPlan::new(&act.args))
+    }
+
+    pub(crate) fn is_classic(&self) -> bool {
+        self.protocol == GroupProtocol::Classic
     }
 
     /// A further member of the same group that lives to the end of the run.
@@ -202,7 +211,7 @@ impl Member {
 
     async fn run(mut self) {
         let client = client(&self.context, &self.runtime, &self.node.name(), REQUEST);
-        let mut consumer = Consumer::new(&client, self.plan.config());
+        let mut consumer = Consumer::with_protocol(&client, self.plan.config(), self.plan.protocol.clone());
         let topics = self.plan.topics(self.context.cluster.plan()).map(Plan::topic_name);
         consumer.subscribe(topics).expect("the settings of a plan are valid");
         while !self.must_end() {

@@ -21,7 +21,7 @@ use milena_types::{NodeId, PartitionIndex, TopicName, internal_topics};
 pub(crate) use group_state::{replayed, told};
 pub(crate) use member::{MemberPlan, live};
 pub(crate) use operation::{
-    ALTERED, COMMIT_OFFSETS, COMPACT_GROUPS, COMPACTED, DISTURB_MEMBER, GROUP_MEMBER, REASSIGN,
+    ALTERED, COMMIT_OFFSETS, COMPACT_GROUPS, COMPACTED, DISTURB_MEMBER, GROUP_MEMBER, HEARTBEATS, REASSIGN,
     RECREATED_TOPICS, Register, UNUSED_TOPICS, VOTERS, read_back, read_lives, reborn, register_groups,
     retention_ms, show_configs,
 };

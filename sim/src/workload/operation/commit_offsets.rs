@@ -155,21 +155,26 @@ impl Register {
         if let Some(known) = self.coordinator.as_ref().filter(|known| known.broken().is_none()) {
             return Some(known.clone());
         }
-        let key = Str::from(Register::group_id(self.group));
-        let request = FindCoordinatorRequest { coordinator_keys: vec![key], ..Default::default() };
-        let reply = self.client.any_connection().await.ok()?.call(&request).await.ok()?;
-        let found = reply.coordinators.into_iter().next()?;
-        let is_found = found.error_code == ErrorCode::None.code();
-        let node = is_found.then_some(NodeId(found.node_id))?;
-        let connection = match self.client.connection(node).await {
-            Ok(connection) => connection,
-            Err(_) => {
-                // the client may not know the brokers yet
-                self.client.list_topics().await.ok()?;
-                self.client.connection(node).await.ok()?
-            }
-        };
-        self.coordinator = Some(connection.clone());
-        Some(connection)
+        self.coordinator = coordinator(&self.client, &Register::group_id(self.group)).await;
+        self.coordinator.clone()
     }
+}
+
+/// Looks for the coordinator of `group` once, and connects to it.
+pub(super) async fn coordinator(client: &Client, group: &str) -> Option<RpcClient> {
+    let key = Str::copy_from(group);
+    let request = FindCoordinatorRequest { coordinator_keys: vec![key], ..Default::default() };
+    let reply = client.any_connection().await.ok()?.call(&request).await.ok()?;
+    let found = reply.coordinators.into_iter().next()?;
+    let is_found = found.error_code == ErrorCode::None.code();
+    let node = is_found.then_some(NodeId(found.node_id))?;
+    let connection = match client.connection(node).await {
+        Ok(connection) => connection,
+        Err(_) => {
+            // the client may not know the brokers yet
+            client.list_topics().await.ok()?;
+            client.connection(node).await.ok()?
+        }
+    };
+    Some(connection)
 }

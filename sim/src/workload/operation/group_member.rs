@@ -13,7 +13,7 @@ pub(super) const OPERATION: Operation = Operation {
     guarantees: &["G1", "G7", "G8", "G10"],
     numbers: &["group", "member", "topic", "topics", "session_ms", "instance", "commit_ms", "work_us", "us"],
     words: &[
-        ("assignor", &["range", "roundrobin", "cooperative-sticky", "any"]),
+        ("assignor", &["range", "roundrobin", "cooperative-sticky", "any", "server-uniform", "server-range"]),
         ("end", &["close", "drop", "kill", "power"]),
     ],
     draw: |_| {},

@@ -12,6 +12,7 @@ mod delete_records;
 mod disturb_member;
 mod drip;
 mod group_member;
+mod heartbeats;
 mod malformed;
 mod move_directory;
 mod noise;
@@ -29,6 +30,7 @@ pub(crate) use compact_groups::NAME as COMPACT_GROUPS;
 pub(crate) use create_topic::UNUSED_TOPICS;
 pub(crate) use disturb_member::NAME as DISTURB_MEMBER;
 pub(crate) use group_member::NAME as GROUP_MEMBER;
+pub(crate) use heartbeats::NAME as HEARTBEATS;
 use milena_runtime::{BoxFuture, Runtime};
 pub(crate) use reassign::NAME as REASSIGN;
 pub(crate) use recreate_topic::{RECREATED_TOPICS, read_lives, reborn};
@@ -75,6 +77,7 @@ operations! {
     disturb_member,
     drip,
     group_member,
+    heartbeats,
     malformed,
     move_directory,
     noise,
