@@ -20,7 +20,7 @@ const CONSUMER: &str = "consumer";
 /// The state of a group and its members.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupDescription {
-    /// Its type: `Classic` or `Consumer`.
+    /// Its type: `Classic`, `Consumer` or `Streams`.
     pub group_type: GroupType,
     /// The kind of its members, as in [`GroupListing::protocol_type`](crate::GroupListing::protocol_type).
     pub protocol_type: String,
@@ -55,7 +55,7 @@ pub struct GroupMember {
 
 impl Client {
     /// Describes `groups`, with a result for each: `GROUP_ID_NOT_FOUND` if it does not exist. Share groups
-    /// and groups of Kafka Streams cannot be described, and have that error too.
+    /// cannot be described, and have that error too.
     pub async fn describe_groups(
         &self,
         groups: &[impl AsRef<str>],
@@ -72,14 +72,10 @@ impl Client {
             })
         });
         let mut all = answers.await?.by_group;
-        let is_missing = |found: &Result<_, ClientError>| {
-            found.as_ref().is_err_and(|error| error.code() == Some(ErrorCode::GroupIdNotFound))
-        };
-        let missing: Vec<String> =
-            all.iter().filter(|(_, found)| is_missing(found)).map(|(group, _)| group.clone()).collect();
-        if !missing.is_empty() {
-            all.extend(self.describe_consumer_groups(&missing).await?);
-        }
+        let consumers = self.describe_consumer_groups(&missing(&all)).await?;
+        all.extend(consumers);
+        let streams = self.describe_streams_groups(&missing(&all)).await?;
+        all.extend(streams.into_iter().map(|(id, found)| (id, found.map(|found| found.group))));
         Ok(all)
     }
 
@@ -110,11 +106,17 @@ impl Client {
     }
 }
 
-fn what(group: &str) -> String {
+/// The groups that were not found. They may have another type.
+fn missing(all: &PerGroup<GroupDescription>) -> Vec<String> {
+    let errors = all.iter().filter_map(|(group, found)| Some((group, found.as_ref().err()?.code()?)));
+    errors.filter(|(_, code)| *code == ErrorCode::GroupIdNotFound).map(|(group, _)| group.clone()).collect()
+}
+
+pub(crate) fn what(group: &str) -> String {
     format!("describing group {group:?}")
 }
 
-fn not_found(group: &str) -> ClientError {
+pub(crate) fn not_found(group: &str) -> ClientError {
     ClientError::api(what(group), ErrorCode::GroupIdNotFound.code())
 }
 
@@ -149,6 +151,10 @@ fn of_consumer(
     group: &consumer::DescribedGroup,
     coordinator: NodeId,
 ) -> Result<GroupDescription, ClientError> {
+    if group.error_code == ErrorCode::UnsupportedVersion.code() {
+        // the cluster has switched consumer groups off
+        return Err(not_found(&group.group_id));
+    }
     check(|| what(&group.group_id), group.error_code, group.error_message.as_ref())?;
     let member = |member: &consumer::Member| GroupMember {
         id: member.member_id.to_string(),
@@ -171,14 +177,14 @@ fn of_consumer(
     })
 }
 
-fn sorted(members: impl Iterator<Item = GroupMember>) -> Vec<GroupMember> {
+pub(crate) fn sorted(members: impl Iterator<Item = GroupMember>) -> Vec<GroupMember> {
     let mut members: Vec<GroupMember> = members.collect();
     members.sort_by(|one, other| one.id.cmp(&other.id));
     members
 }
 
 /// The address in `host`, which Java writes as `name/address` with an optional name.
-fn address(host: &str) -> String {
+pub(crate) fn address(host: &str) -> String {
     host.rsplit('/').next().unwrap_or(host).to_owned()
 }
 

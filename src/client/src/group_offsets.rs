@@ -68,10 +68,21 @@ impl Client {
         group: &str,
         offsets: &CommittedOffsets,
     ) -> Result<Vec<(TopicPartition, ClientError)>, ClientError> {
+        // an administrator is no member
+        self.commit_as(group, ("", -1), offsets).await
+    }
+
+    /// Commits `offsets` as the member with this id and epoch. Returns the partitions that were refused.
+    pub(crate) async fn commit_as(
+        &self,
+        group: &str,
+        member: (&str, i32),
+        offsets: &CommittedOffsets,
+    ) -> Result<Vec<(TopicPartition, ClientError)>, ClientError> {
         let offsets: Vec<(&TopicPartition, &CommittedOffset)> = offsets.iter().collect();
         let mut refused = Vec::new();
         for offsets in offsets.chunks(PARTITIONS_PER_REQUEST) {
-            let request = commit_request(group, offsets);
+            let request = commit_request(group, member, offsets);
             let what = format!("committing offsets of group {group:?}");
             let answer = self.ask_coordinator(group, &what, |connection| {
                 let (request, what) = (request.clone(), what.clone());
@@ -192,7 +203,11 @@ fn committed<'a>(
     Ok(found)
 }
 
-fn commit_request(group: &str, offsets: &[(&TopicPartition, &CommittedOffset)]) -> OffsetCommitRequest {
+fn commit_request(
+    group: &str,
+    (member_id, epoch): (&str, i32),
+    offsets: &[(&TopicPartition, &CommittedOffset)],
+) -> OffsetCommitRequest {
     let partition = |(at, committed): &(&TopicPartition, &CommittedOffset)| OffsetCommitRequestPartition {
         partition_index: at.partition.get(),
         committed_offset: committed.offset.get(),
@@ -208,8 +223,8 @@ fn commit_request(group: &str, offsets: &[(&TopicPartition, &CommittedOffset)]) 
     };
     OffsetCommitRequest {
         group_id: Str::copy_from(group),
-        // an administrator is no member
-        generation_id_or_member_epoch: -1,
+        member_id: Str::copy_from(member_id),
+        generation_id_or_member_epoch: epoch,
         topics: topics.map(topic).collect(),
         ..OffsetCommitRequest::default()
     }

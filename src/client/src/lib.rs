@@ -67,6 +67,7 @@ mod reassign;
 mod session_fetch;
 mod session_reader;
 mod staggered;
+mod streams;
 mod together;
 
 pub use admin::{NewTopic, TopicCreated, TopicDeleted};
@@ -90,6 +91,10 @@ pub use partitioner::{murmur2, partition_of_key};
 pub use producer::{Delivered, Delivery, Producer, ProducerRecord};
 pub use reassign::{Move, Reassignment};
 pub use session_reader::{FetchedPart, SessionReader};
+pub use streams::{
+    InternalTopic, StreamsAssignment, StreamsGroupDescription, StreamsGroupMember, StreamsMember,
+    StreamsMemberConfig, StreamsStatus, StreamsTopology, Subtopology, TaskId, Tasks,
+};
 
 pub use milena_batch::{Compression, Header, Record};
 pub use milena_types::{Isolation, Offset, PartitionIndex, Timestamp, TopicName, TopicPartition};

@@ -38,6 +38,9 @@ pub struct Consume {
     /// only where the group has not committed an offset yet
     #[arg(long, short = 'g', conflicts_with = "partition")]
     group: Option<String>,
+    /// How the group assigns partitions
+    #[arg(long, value_enum, value_name = "PROTOCOL", default_value = "classic", requires = "group")]
+    group_protocol: group::Protocol,
     /// The start position: beginning, end, an offset, or @MILLISECONDS since 1970
     #[arg(long, default_value = "end", value_parser = parse_from)]
     from: From,

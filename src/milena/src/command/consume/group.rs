@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use milena_client::{
-    Client, Consumer, ConsumerConfig, ConsumerEvent, Isolation, OffsetReset, OffsetSpec, RecordBatch,
+    Client, Consumer, ConsumerConfig, ConsumerEvent, GroupProtocol, GroupState, GroupType, Isolation,
+    OffsetReset, OffsetSpec, RecordBatch,
 };
 use milena_host::Host;
 use milena_runtime::{Runtime, select};
@@ -17,6 +18,15 @@ use crate::output;
 /// The interval for checking whether the end of the topic is reached.
 const LOOK: Duration = Duration::from_millis(100);
 
+/// The values of `--group-protocol`.
+#[derive(Clone, Copy, clap::ValueEnum)]
+pub enum Protocol {
+    /// One of the members assigns them
+    Classic,
+    /// The broker assigns them, and only partitions that move are paused (KIP-848)
+    Consumer,
+}
+
 /// Prints records until the command should stop, then commits them and leaves the group.
 pub async fn run(host: &Host, consume: &Consume, topic: &TopicName, group: &str) -> Result<(), Problem> {
     let runtime = host.runtime();
@@ -27,11 +37,23 @@ pub async fn run(host: &Host, consume: &Consume, topic: &TopicName, group: &str)
         true => Some(ends(&client, partitions.into_iter().map(|index| at(topic, index)).collect()).await?),
         false => None,
     };
-    let mut consumer = Consumer::new(&client, config(consume, group, runtime.clock.wall())?);
+    let protocol = match consume.group_protocol {
+        Protocol::Classic => GroupProtocol::Classic,
+        Protocol::Consumer => GroupProtocol::Consumer { assignor: None },
+    };
+    let mut consumer =
+        Consumer::with_protocol(&client, config(consume, group, runtime.clock.wall())?, protocol);
     consumer.subscribe([topic.as_str()]).map_err(|error| error.to_string())?;
     let mut left = consume.count.unwrap_or(u64::MAX);
     let mut is_assigned = false;
-    while left > 0 && !(is_assigned && is_at_end(&runtime, &consumer, ends.as_ref()).await) {
+    while left > 0 {
+        let assigned = ends.as_ref().map(|_| consumer.assignment());
+        if is_assigned
+            && is_at_end(&runtime, &consumer, ends.as_ref()).await
+            && is_whole(&client, &consumer, assigned).await
+        {
+            break;
+        }
         let event = select! {
             event = consumer.next_event() => event,
             _ = signals.next() => break,
@@ -114,6 +136,17 @@ async fn is_at_end(
         }
     }
     true
+}
+
+/// Whether the consumer gets no other partitions than `assigned`. In a group of the type `consumer` they arrive
+/// in steps, and the first step may have none.
+async fn is_whole(client: &Client, consumer: &Consumer, assigned: Option<Vec<TopicPartition>>) -> bool {
+    let Some(own) = consumer.group_metadata() else { return false };
+    let described = client.describe_groups(&[&own.group]).await;
+    let Ok(Some(Ok(group))) = described.map(|mut all| all.remove(&own.group)) else { return true };
+    let has_all =
+        group.members.iter().any(|member| member.id == own.member_id && member.assignment == assigned);
+    group.group_type == GroupType::Classic || (group.state == GroupState::Stable && has_all)
 }
 
 /// Returns false if standard output is closed.

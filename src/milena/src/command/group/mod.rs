@@ -5,6 +5,7 @@ mod offsets_file;
 mod plan;
 mod reset;
 mod scope;
+mod streams;
 
 use std::collections::BTreeMap;
 
@@ -50,7 +51,7 @@ enum Action {
         #[command(flatten)]
         bootstrap: Bootstrap,
     },
-    /// Show the members of groups, and the partitions that each of them reads
+    /// Show the members of groups, and the partitions that each of them reads; of streams groups also the tasks
     #[command(after_help = "Example:\n  milena group describe billing")]
     Describe {
         /// The groups; all by default
@@ -146,7 +147,7 @@ async fn named_or_all(client: &Client, groups: &[String]) -> Result<Vec<String>,
         return Ok(groups.to_vec());
     }
     let all = client.list_groups(&GroupFilter::default()).await.map_err(|error| error.to_string())?;
-    let is_shown = |group: &GroupListing| !matches!(group.group_type, GroupType::Share | GroupType::Streams);
+    let is_shown = |group: &GroupListing| group.group_type != GroupType::Share;
     Ok(all.into_iter().filter(is_shown).map(|group| group.id).collect())
 }
 
@@ -211,9 +212,22 @@ fn report(mut problems: Vec<Problem>) -> Result<(), Problem> {
 async fn describe(client: &Client, named: &[String], json: bool) -> Result<(), Problem> {
     let groups = named_or_all(client, named).await?;
     let described = client.describe_groups(&groups).await.map_err(|error| error.to_string())?;
-    let (described, problems) = found(client, named, described).await;
+    let (mut described, mut problems) = found(client, named, described).await;
+    let streams = described.iter().filter(|(_, group)| group.group_type == GroupType::Streams);
+    let streams: Vec<String> = streams.map(|(id, _)| id.clone()).collect();
+    let streams = client.describe_streams_groups(&streams).await.map_err(|error| error.to_string())?;
+    let (streams, more_problems) = found(client, named, streams).await;
+    problems.extend(more_problems);
+    // members and their tasks must be from the same moment
+    described.extend(streams.iter().map(|(id, streams)| (id.clone(), streams.group.clone())));
     if json {
-        output::json_array(described.iter().map(|(id, group)| details(id, group)));
+        output::json_array(described.iter().map(|(id, group)| {
+            let mut value = details(id, group);
+            if let Some(described) = streams.get(id) {
+                streams::add_details(&mut value, described);
+            }
+            value
+        }));
         return report(problems);
     }
     let mut rows = Vec::new();
@@ -229,6 +243,7 @@ async fn describe(client: &Client, named: &[String], json: bool) -> Result<(), P
     let heading =
         ["GROUP", "TYPE", "STATE", "ASSIGNOR", "MEMBER", "INSTANCE", "CLIENT", "HOST", "PARTITIONS"];
     output::table(&heading, &rows);
+    streams::print(&streams);
     report(problems)
 }
 
