@@ -7,6 +7,11 @@ mod support;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use milena_client::{
+    Client, ClientConfig, CommittedOffset, InternalTopic, Offset, PartitionIndex, StreamsMember,
+    StreamsMemberConfig, Subtopology, Tasks, TopicName, TopicPartition,
+};
+use milena_host::{Host, HostOptions};
 use serde_json::Value;
 use support::session::Session;
 use support::{PATIENCE, milena};
@@ -53,6 +58,47 @@ fn a_group_reads_each_record_once() {
     assert!(
         session.fail(&["consume", "orders", "--group", "billing", "--from", "5"]).contains("group reset")
     );
+}
+
+#[test]
+fn a_group_continues_in_the_other_protocol() {
+    let session = session("group-protocols");
+    let read = |more: &[&str]| session.succeed(&[&READ, more].concat(), b"").lines().count();
+    assert_eq!(read(&["--count", "7"]), 7);
+    assert_eq!(read(&["--group-protocol", "consumer", "--exit"]), 53);
+    assert_eq!(json(&session, &["describe"])[0]["type"], "Consumer");
+    assert_eq!(committed(&session, "billing"), [Some(10), Some(20), Some(30)]);
+}
+
+#[test]
+fn a_streams_group_is_shown_with_its_tasks_and_lag() {
+    let session = Session::with("group-streams", &["--set", "group.streams.initial.rebalance.delay.ms=0"]);
+    session.succeed(&["topic", "create", "orders", "-p", "2"], b"");
+    let host = Host::new(HostOptions::default()).expect("a runtime can be made");
+    let address = session.server.address.parse().expect("it is an address");
+    let client = Client::new(&host.runtime(), vec![address], ClientConfig::default());
+    let mut part = Subtopology::default();
+    part.sources.insert("orders".to_owned());
+    part.changelogs.insert("shop-sums".to_owned(), InternalTopic::default());
+    let mut member =
+        StreamsMember::new(&client, StreamsMemberConfig::new("shop", "p", [("0".into(), part)].into()));
+    let begun = Instant::now();
+    while host.block_on(member.heartbeat(&Tasks::default())).expect("it is a member").tasks.active.is_empty()
+    {
+        assert!(begun.elapsed() < PATIENCE, "the member gets no tasks");
+        std::thread::sleep(Duration::from_millis(50));
+    }
+    let at =
+        TopicPartition { topic: TopicName::new("orders").expect("a name"), partition: PartitionIndex(1) };
+    host.block_on(member.commit(&[(at, CommittedOffset::new(Offset(0)))].into())).expect("it has the task");
+
+    let table = session.succeed(&["group", "describe"], b"");
+    assert!(["Streams", "Stable", "0_0,0_1", "shop-sums"].iter().all(|cell| table.contains(cell)), "{table}");
+    assert_eq!(json(&session, &["describe"])[0]["members"][0]["tasks"]["active"][1], "0_1");
+    assert_eq!(committed(&session, "shop"), [None, Some(0)]);
+    assert!(session.fail(&["group", "delete", "shop"]).contains("has members"));
+    host.block_on(member.leave()).expect("it leaves");
+    session.succeed(&["group", "delete", "shop"], b"");
 }
 
 /// A `milena consume --group billing` that runs until it is interrupted.

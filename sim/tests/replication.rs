@@ -12,6 +12,8 @@ mod faulty_leader;
 mod log_starts;
 #[path = "replication/member.rs"]
 mod member;
+#[path = "replication/streams_groups.rs"]
+mod streams_groups;
 #[path = "replication/topic_changes.rs"]
 mod topic_changes;
 

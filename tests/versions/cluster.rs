@@ -57,7 +57,8 @@ fn every_version_of_all_other_advertised_apis() {
             .copied()
             .filter(|key| advertised.api_keys.iter().any(|api| api.api_key == key.code()))
             .collect();
-        let elsewhere = [&ELSEWHERE[..], &groups::ASKED, &transactions::ASKED].concat();
+        let elsewhere =
+            [&ELSEWHERE[..], &groups::ASKED, &super::streams::ASKED, &transactions::ASKED].concat();
         assert!(elsewhere.iter().chain(&admin::ASKED).all(|key| advertised.contains(key)));
         for key in advertised.into_iter().filter(|key| !elsewhere.contains(key)) {
             for version in key.versions() {

@@ -7,6 +7,7 @@ mod admin;
 mod cluster;
 mod groups;
 mod sessions;
+mod streams;
 #[path = "../support/mod.rs"]
 mod support;
 mod topics;

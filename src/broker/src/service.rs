@@ -58,6 +58,8 @@ pub const SERVED: &[ApiKey] = &[
     ApiKey::OffsetDelete,
     ApiKey::ListGroups,
     ApiKey::DescribeGroups,
+    ApiKey::StreamsGroupHeartbeat,
+    ApiKey::StreamsGroupDescribe,
     ApiKey::DeleteGroups,
     ApiKey::ListConfigResources,
     ApiKey::DescribeClientQuotas,
@@ -176,6 +178,8 @@ impl BrokerService {
             ApiKey::OffsetFetch => handler::offset_fetch::handle(broker, request).await,
             ApiKey::OffsetDelete => handler::offset_delete::handle(broker, request).await,
             ApiKey::ListGroups => handler::list_groups::handle(broker, request).await,
+            ApiKey::StreamsGroupHeartbeat => handler::streams_group_heartbeat::handle(broker, request).await,
+            ApiKey::StreamsGroupDescribe => handler::streams_group_describe::handle(broker, request).await,
             ApiKey::DescribeGroups => handler::describe_groups::handle(broker, request).await,
             ApiKey::DeleteGroups => handler::delete_groups::handle(broker, request).await,
             other => {

@@ -72,6 +72,12 @@ impl Groups {
             Request::DescribeGroup { version, group_id } => {
                 Reply::DescribeGroup(self.describe(version, &group_id))
             }
+            Request::StreamsHeartbeat { caller, request } => {
+                Reply::StreamsHeartbeat(self.streams_heartbeat(&caller, &request, now, outcome))
+            }
+            Request::StreamsDescribe(group_id) => {
+                Reply::StreamsDescribe(Box::new(self.describe_streams(group_id)))
+            }
             Request::ListGroups(request) => Reply::ListGroups(self.list(&request)),
             Request::DeleteGroup(group_id) => Reply::DeleteGroup(self.delete(group_id, now, outcome)),
             Request::TopicsDeleted(topics) => {

@@ -117,11 +117,13 @@ impl Groups {
             | Request::OffsetDelete(_)
             | Request::DescribeGroup { .. }
             | Request::DescribeConsumer(_)
+            | Request::StreamsDescribe(_)
             | Request::ListGroups(_)
             | Request::DeleteGroup(_)
             | Request::TopicsDeleted(_) => true,
             Request::JoinGroup { .. }
             | Request::SyncGroup(_)
+            | Request::StreamsHeartbeat { .. }
             | Request::ConsumerHeartbeat { .. }
             | Request::Heartbeat(_)
             | Request::LeaveGroup { .. } => false,

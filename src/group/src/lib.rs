@@ -19,6 +19,7 @@ mod offsets;
 mod record;
 mod request;
 mod settings;
+mod streams;
 mod subscription;
 #[cfg(test)]
 mod tests;
@@ -31,4 +32,5 @@ pub use groups::Groups;
 pub use record::{Record, Transaction};
 pub use request::{Caller, Reply, Request};
 pub use settings::Settings;
+pub use streams::StreamsHeartbeatReply;
 pub use turn::{GroupsOutcome, Token};

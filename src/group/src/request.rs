@@ -21,10 +21,13 @@ use milena_wire::messages::offset_delete_request::OffsetDeleteRequest;
 use milena_wire::messages::offset_delete_response::OffsetDeleteResponse;
 use milena_wire::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use milena_wire::messages::offset_fetch_response::OffsetFetchResponseGroup;
+use milena_wire::messages::streams_group_describe_response::DescribedGroup as DescribedStreamsGroup;
+use milena_wire::messages::streams_group_heartbeat_request::StreamsGroupHeartbeatRequest;
 use milena_wire::messages::sync_group_request::SyncGroupRequest;
 use milena_wire::messages::sync_group_response::SyncGroupResponse;
 
 use crate::record::Transaction;
+use crate::streams::StreamsHeartbeatReply;
 
 /// The client that sent a request.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -113,6 +116,15 @@ pub enum Request {
         /// The group.
         group_id: Str,
     },
+    /// Joins a streams group, stays in it, or leaves it.
+    StreamsHeartbeat {
+        /// The client.
+        caller: Caller,
+        /// The request.
+        request: Box<StreamsGroupHeartbeatRequest>,
+    },
+    /// Describes one streams group.
+    StreamsDescribe(Str),
     /// Lists the groups that the filters select.
     ListGroups(ListGroupsRequest),
     /// Deletes one group.
@@ -145,6 +157,10 @@ pub enum Reply {
     OffsetDelete(OffsetDeleteResponse),
     /// To [`Request::DescribeGroup`].
     DescribeGroup(DescribedGroup),
+    /// To [`Request::StreamsHeartbeat`].
+    StreamsHeartbeat(StreamsHeartbeatReply),
+    /// To [`Request::StreamsDescribe`].
+    StreamsDescribe(Box<DescribedStreamsGroup>),
     /// To [`Request::ListGroups`].
     ListGroups(Vec<ListedGroup>),
     /// To [`Request::DeleteGroup`].

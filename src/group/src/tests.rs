@@ -32,6 +32,7 @@ mod random;
 mod records;
 mod static_members;
 mod story;
+mod streams;
 mod timeouts;
 mod transactions;
 

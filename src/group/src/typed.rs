@@ -13,6 +13,7 @@ use milena_wire::messages::offset_commit_request::OffsetCommitRequest;
 use crate::classic::Subscriptions;
 use crate::consumer::Consumer;
 use crate::foreign::Foreign;
+use crate::streams::Streams;
 use crate::turn::Turn;
 
 /// The types of groups beside the classic one.
@@ -75,6 +76,7 @@ pub(crate) trait Membership {
 #[allow(clippy::large_enum_variant, reason = "the whole value is boxed")]
 pub(crate) enum Typed {
     Consumer(Consumer),
+    Streams(Streams),
     Foreign(Foreign),
 }
 
@@ -83,7 +85,8 @@ impl Typed {
     pub(crate) fn new(group_type: GroupType) -> Typed {
         match group_type {
             GroupType::Consumer => Typed::Consumer(Consumer::default()),
-            GroupType::Share | GroupType::Streams => Typed::Foreign(Foreign::new(group_type)),
+            GroupType::Streams => Typed::Streams(Streams::default()),
+            GroupType::Share => Typed::Foreign(Foreign::new(group_type)),
         }
     }
 
@@ -104,6 +107,7 @@ impl Deref for Typed {
     fn deref(&self) -> &Self::Target {
         match self {
             Typed::Consumer(group) => group,
+            Typed::Streams(group) => group,
             Typed::Foreign(group) => group,
         }
     }
@@ -113,6 +117,7 @@ impl DerefMut for Typed {
     fn deref_mut(&mut self) -> &mut Self::Target {
         match self {
             Typed::Consumer(group) => group,
+            Typed::Streams(group) => group,
             Typed::Foreign(group) => group,
         }
     }

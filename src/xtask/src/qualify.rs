@@ -117,6 +117,11 @@ const SECTIONS: &[Section] = &[
         command: &["tests/groups/run"],
     },
     Section {
+        name: "streams-groups",
+        shows: "kafka-streams-groups answers as on Apache Kafka, and Kafka Streams is exactly right in both group protocols under kills",
+        command: &["tests/groups/streams"],
+    },
+    Section {
         name: "group-cost",
         shows: "seconds from a member's crash to a stable group, commits a second, and the cost of 5,000 groups, compared with Apache Kafka",
         command: &["tests/with-milena", "tests/bench/group_cost.py"],

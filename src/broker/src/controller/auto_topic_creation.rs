@@ -1,5 +1,6 @@
-//! Creates topics that a client needs and that do not exist: those that it asks about (`auto.create.topics.enable`), and
-//! those of coordinators. They are created in the background, so that a request never waits long for a controller.
+//! Creates topics that a client needs and that do not exist: those that it asks about (`auto.create.topics.enable`), those
+//! of coordinators, and the internal topics of streams groups. They are created in the background,
+//! so that a request never waits long for a controller.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -92,14 +93,34 @@ impl AutoTopicCreation {
 
     /// Begins to create `names` and does not wait for the result.
     pub(crate) async fn begin(&self, names: &BTreeSet<TopicName>) {
+        self.begin_with(names, |name| self.topic(name)).await;
+    }
+
+    /// Begins to create `topics` with their own settings. Returns why the controller refused one of them a short time
+    /// ago.
+    pub(crate) async fn begin_as_given(&self, topics: &[CreatableTopic]) -> Option<String> {
+        let given: BTreeMap<TopicName, &CreatableTopic> =
+            topics.iter().filter_map(|topic| Some((TopicName::new(&topic.name).ok()?, topic))).collect();
+        let names: BTreeSet<TopicName> = given.keys().cloned().collect();
+        let topic = |name: &TopicName| match given[name].clone() {
+            topic if topic.replication_factor != CONTROLLERS_DEFAULT => topic,
+            topic => CreatableTopic { replication_factor: self.replication_factor, ..topic },
+        };
+        self.begin_with(&names, topic).await;
+        self.topics
+            .with(|topics| names.iter().find_map(|name| Some(topics.refused.get(name)?.reason.clone())))
+            .await
+    }
+
+    async fn begin_with(&self, names: &BTreeSet<TopicName>, topic: impl Fn(&TopicName) -> CreatableTopic) {
         let until = self.runtime.clock.now().after(WAIT_MAX);
         let names = self.add(names, until).await;
         if names.is_empty() {
             return;
         }
-        let creation = self.clone();
+        let (creation, topics) = (self.clone(), names.iter().map(topic).collect());
         self.runtime.spawn(Lane::Data, "create-topics", async move {
-            creation.create(&names).await;
+            creation.create(&names, topics).await;
             creation.remove(&names).await;
         });
     }
@@ -179,12 +200,9 @@ impl AutoTopicCreation {
     }
 
     /// Returns once this broker shows the topics. Failures are only logged: clients see that the topic is missing.
-    async fn create(&self, names: &BTreeSet<TopicName>) {
-        let request = CreateTopicsRequest {
-            topics: names.iter().map(|name| self.topic(name)).collect(),
-            timeout_ms: WAIT_MAX.as_millis() as i32,
-            ..Default::default()
-        };
+    async fn create(&self, names: &BTreeSet<TopicName>, topics: Vec<CreatableTopic>) {
+        let request =
+            CreateTopicsRequest { topics, timeout_ms: WAIT_MAX.as_millis() as i32, ..Default::default() };
         let Ok(Changed { reply: Reply::CreateTopics(response), .. }) =
             self.controller.change(Request::CreateTopics(request), WAIT_MAX).await
         else {

@@ -51,6 +51,8 @@ mod produce_duplicates;
 mod produce_transactions;
 pub mod reassignments;
 pub mod sasl;
+pub mod streams_group_describe;
+pub mod streams_group_heartbeat;
 pub mod sync_group;
 mod transactions;
 pub mod txn_offset_commit;

@@ -1,0 +1,258 @@
+//! The sticky assignor. Members get equally many active tasks, give or take one. Within that, a task stays where
+//! it is, or goes to a process that has its state. No process gets a task twice, because its threads share one
+//! state directory.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use milena_wire::Str;
+
+use super::layout::TaskSet;
+use super::member::{Member, Role, Task, Tasks};
+
+/// Kafka's name of the assignor.
+pub(super) const NAME: &str = "sticky";
+
+/// A task while it is placed. Members and processes are indexes.
+#[derive(Default)]
+struct Placement {
+    is_stateful: bool,
+    was_active_on: Option<usize>,
+    /// The members that have its state: first those that had it in their target.
+    warm: Vec<usize>,
+    /// The processes that have got it. The first one runs the active task.
+    processes: Vec<usize>,
+}
+
+/// The members while they get tasks.
+struct Seats {
+    /// The process of each member, and the number of the member in it.
+    places: Vec<(usize, usize)>,
+    /// The members of each process.
+    threads: Vec<Vec<usize>>,
+    targets: Vec<Tasks>,
+    /// Load, number in the process, member. Of equally loaded members, each process offers one in turn.
+    by_load: BTreeSet<(usize, usize, usize)>,
+}
+
+/// The next target of each of `members`, with `standbys` copies of each stateful task if there are enough
+/// processes.
+pub(super) fn assign(members: &[&Member], sets: &BTreeMap<Str, TaskSet>, standbys: usize) -> Vec<Tasks> {
+    if members.is_empty() {
+        return Vec::new();
+    }
+    let mut seats = Seats::new(members);
+    let mut tasks = placements(members, sets);
+    seats.place_active(&mut tasks);
+    let standbys = standbys.min(seats.threads.len() - 1);
+    let active = tasks.len();
+    tasks.retain(|(_, placement)| placement.is_stateful);
+    let share = (active + tasks.len() * standbys).div_ceil(members.len());
+    seats.place_standbys(&mut tasks, standbys, share);
+    seats.targets
+}
+
+fn placements(members: &[&Member], sets: &BTreeMap<Str, TaskSet>) -> Vec<(Task, Placement)> {
+    let mut all = BTreeMap::new();
+    for (subtopology, set) in sets {
+        for partition in 0..set.count {
+            let placement = Placement { is_stateful: set.is_stateful, ..Placement::default() };
+            all.insert(Task { subtopology: subtopology.clone(), partition }, placement);
+        }
+    }
+    for (index, member) in members.iter().enumerate() {
+        for (task, role) in &member.target {
+            let Some(placement) = all.get_mut(task) else { continue };
+            placement.warm.push(index);
+            if *role == Role::Active {
+                placement.was_active_on = Some(index);
+            }
+        }
+    }
+    // a restarted process has new members, which report the state on its disk
+    for (index, member) in members.iter().enumerate() {
+        for task in member.offsets.keys() {
+            if let Some(placement) = all.get_mut(task) {
+                placement.warm.push(index);
+            }
+        }
+    }
+    all.into_iter().collect()
+}
+
+impl Seats {
+    fn new(members: &[&Member]) -> Seats {
+        let mut processes: BTreeMap<&Str, Vec<usize>> = BTreeMap::new();
+        for (index, member) in members.iter().enumerate() {
+            processes.entry(&member.profile.process_id).or_default().push(index);
+        }
+        let threads: Vec<Vec<usize>> = processes.into_values().collect();
+        let mut places = vec![(0, 0); members.len()];
+        for (process, members) in threads.iter().enumerate() {
+            members.iter().enumerate().for_each(|(number, member)| places[*member] = (process, number));
+        }
+        let by_load = places.iter().enumerate().map(|(member, (_, number))| (0, *number, member)).collect();
+        Seats { places, threads, targets: vec![Tasks::new(); members.len()], by_load }
+    }
+
+    fn load(&self, member: usize) -> usize {
+        self.targets[member].len()
+    }
+
+    fn give(&mut self, member: usize, task: &Task, placement: &mut Placement) {
+        let (process, number) = self.places[member];
+        self.by_load.remove(&(self.load(member), number, member));
+        let role = if placement.processes.is_empty() { Role::Active } else { Role::Standby };
+        self.targets[member].insert(task.clone(), role);
+        placement.processes.push(process);
+        self.by_load.insert((self.load(member), number, member));
+    }
+
+    fn can_take(&self, member: usize, placement: &Placement) -> bool {
+        !placement.processes.contains(&self.places[member].0)
+    }
+
+    fn least_loaded(&self, placement: &Placement) -> Option<usize> {
+        self.by_load.iter().map(|(_, _, member)| *member).find(|member| self.can_take(*member, placement))
+    }
+
+    /// A member with fewer than `limit` tasks that has the state of the task, or whose process has it.
+    fn warm(&self, placement: &Placement, limit: usize) -> Option<usize> {
+        let own = || placement.warm.iter().copied().filter(|member| self.can_take(*member, placement));
+        let neighbours = own().flat_map(|member| self.threads[self.places[member].0].iter().copied());
+        own().chain(neighbours).find(|member| self.load(*member) < limit)
+    }
+
+    fn place_active(&mut self, tasks: &mut [(Task, Placement)]) {
+        let (share, mut extra) = (tasks.len() / self.places.len(), tasks.len() % self.places.len());
+        // in this order, a member with too many tasks keeps some of each subtopology
+        tasks.sort_by_key(|(task, _)| task.partition);
+        for may_move in [false, true] {
+            for (task, placement) in tasks.iter_mut().filter(|(_, placement)| placement.processes.is_empty())
+            {
+                let limit = share + usize::from(extra > 0);
+                let member = match may_move {
+                    false => placement.was_active_on.filter(|member| self.load(*member) < limit),
+                    true => self.warm(placement, limit),
+                };
+                if let Some(member) = member {
+                    extra -= usize::from(self.load(member) == share);
+                    self.give(member, task, placement);
+                }
+            }
+        }
+        // in this order, the tasks of a subtopology go to different members
+        tasks.sort_by(|(one, _), (other, _)| one.cmp(other));
+        for (task, placement) in tasks.iter_mut().filter(|(_, placement)| placement.processes.is_empty()) {
+            if let Some(member) = self.least_loaded(placement) {
+                self.give(member, task, placement);
+            }
+        }
+    }
+
+    /// `share` is the number of tasks in all roles up to which a member keeps its standbys.
+    fn place_standbys(&mut self, tasks: &mut [(Task, Placement)], standbys: usize, share: usize) {
+        for (task, placement) in tasks.iter_mut() {
+            while placement.processes.len() <= standbys
+                && let Some(member) = self.warm(placement, share)
+            {
+                self.give(member, task, placement);
+            }
+        }
+        for (task, placement) in tasks {
+            while placement.processes.len() <= standbys
+                && let Some(least) = self.least_loaded(placement)
+            {
+                let member = self.warm(placement, self.load(least) + 1).unwrap_or(least);
+                self.give(member, task, placement);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn member(process: usize) -> Member {
+        let mut member = Member::default();
+        member.profile.process_id = Str::from(process.to_string());
+        member
+    }
+
+    /// Assigns, and returns the member of each active task.
+    fn run(members: &mut [Member], sets: &[(i32, bool)], standbys: usize) -> BTreeMap<Task, usize> {
+        let set =
+            |(id, &(count, is_stateful)): (usize, _)| (id.to_string().into(), TaskSet { count, is_stateful });
+        let sets = sets.iter().enumerate().map(set).collect();
+        let targets = assign(&members.iter().collect::<Vec<_>>(), &sets, standbys);
+        let mut active = BTreeMap::new();
+        for (index, target) in targets.into_iter().enumerate() {
+            for (task, _) in target.iter().filter(|(_, role)| **role == Role::Active) {
+                assert_eq!(active.insert(task.clone(), index), None, "{task:?} is active twice");
+            }
+            members[index].target = target;
+        }
+        active
+    }
+
+    proptest! {
+        #[test]
+        fn targets_are_complete_balanced_and_sticky(
+            processes in vec(0..4usize, 1..8),
+            sets in vec((1..9i32, any::<bool>()), 1..4),
+            standbys in 0..3usize,
+        ) {
+            let (mut members, mut before) = (Vec::new(), BTreeMap::new());
+            for (newest, process) in processes.iter().enumerate() {
+                members.push(member(*process));
+                let active = run(&mut members, &sets, standbys);
+                prop_assert_eq!(active.len() as i32, sets.iter().map(|(count, _)| count).sum::<i32>());
+                let share = active.len() / members.len();
+                for index in 0..members.len() {
+                    prop_assert!((share..=share + 1).contains(&active.values().filter(|at| **at == index).count()));
+                }
+                let moved = before.iter().filter(|(task, at)| active[*task] != **at).count();
+                prop_assert!(moved <= share, "{moved} tasks moved");
+                let most = (standbys + 1).min(processes[..=newest].iter().collect::<BTreeSet<_>>().len());
+                for task in active.keys() {
+                    let copies = members.iter().filter(|member| member.target.contains_key(task));
+                    let copies: Vec<&Str> = copies.map(|member| &member.profile.process_id).collect();
+                    let expected = if sets[task.subtopology.parse::<usize>().unwrap()].1 { most } else { 1 };
+                    prop_assert_eq!((copies.len(), BTreeSet::from_iter(&copies).len()), (expected, expected));
+                }
+                before = active;
+            }
+        }
+    }
+
+    #[test]
+    fn the_task_of_a_lost_member_goes_to_its_standby() {
+        for lost in 0..4 {
+            let mut members: Vec<Member> = (0..4).map(member).collect();
+            let (task, _) =
+                run(&mut members, &[(4, true)], 1).into_iter().find(|(_, at)| *at == lost).unwrap();
+            members.remove(lost);
+            let standby = members.iter().position(|member| member.target.contains_key(&task)).unwrap();
+            assert_eq!(run(&mut members, &[(4, true)], 1)[&task], standby);
+        }
+    }
+
+    #[test]
+    fn a_restarted_process_gets_the_tasks_whose_state_it_reports() {
+        let mut members = [member(0), member(1)];
+        let task = Task { subtopology: "0".into(), partition: 0 };
+        members[1].offsets.insert(task.clone(), 7);
+        assert_eq!(run(&mut members, &[(2, true)], 0)[&task], 1);
+    }
+
+    #[test]
+    fn the_most_tasks_are_spread_over_a_thousand_members() {
+        let mut members: Vec<Member> = (0..1000).map(|index| member(index / 4)).collect();
+        let first = run(&mut members, &[(1000, true); 20], 2);
+        assert!(members.iter().all(|member| (59..=61).contains(&member.target.len())));
+        assert!(run(&mut members, &[(1000, true); 20], 2) == first);
+    }
+}

@@ -1,0 +1,174 @@
+//! A member of a streams group, and the steps in which it reaches its target.
+
+use std::collections::BTreeMap;
+
+use milena_types::Instant;
+use milena_wire::Str;
+use milena_wire::messages::streams_group_member_metadata_value::StreamsGroupMemberMetadataValue;
+
+use crate::classic::NEVER;
+
+/// The work on one partition of the source topics of a subtopology.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) struct Task {
+    pub subtopology: Str,
+    pub partition: i32,
+}
+
+/// What a member does with a task.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Role {
+    /// Processes its records.
+    Active,
+    /// Keeps a copy of its state.
+    Standby,
+    /// Builds up its state in order to take it over. Only records of Apache Kafka have this role.
+    Warmup,
+}
+
+/// Tasks with their roles.
+pub(super) type Tasks = BTreeMap<Task, Role>;
+
+/// How a member has a task.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct Held {
+    pub role: Role,
+    /// The member epoch in which an active task was assigned.
+    pub since: i32,
+}
+
+/// What a member has been told.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub(super) struct Current {
+    pub epoch: i32,
+    /// The epoch that the member still has if the last replies were lost.
+    pub previous_epoch: i32,
+    pub assigned: BTreeMap<Task, Held>,
+    /// The tasks that the member must give up before it gets others.
+    pub revoking: BTreeMap<Task, Held>,
+    /// Whether other members still have tasks of this member's target.
+    pub is_waiting: bool,
+}
+
+impl Current {
+    pub(super) fn is_reconciled(&self, target_epoch: i32) -> bool {
+        self.epoch == target_epoch && self.revoking.is_empty() && !self.is_waiting
+    }
+
+    /// All tasks that the member may be working on.
+    pub(super) fn held(&self) -> impl Iterator<Item = (&Task, &Held)> {
+        self.assigned.iter().chain(&self.revoking)
+    }
+
+    pub(super) fn get(&self, task: &Task) -> Option<&Held> {
+        self.assigned.get(task).or_else(|| self.revoking.get(task))
+    }
+
+    /// The assigned tasks.
+    pub(super) fn tasks(&self) -> Tasks {
+        self.assigned.iter().map(|(task, held)| (task.clone(), held.role)).collect()
+    }
+
+    /// The next step towards `target`. `owned` is what the member reports to have, if it reports that.
+    /// `is_free` tells whether the other members have released a task for a role.
+    pub(super) fn step(
+        &self,
+        (target_epoch, target): (i32, &Tasks),
+        owned: Option<&Tasks>,
+        is_free: impl Fn(&Task, Role) -> bool,
+    ) -> Current {
+        let may_own = |tasks: &BTreeMap<Task, Held>| {
+            tasks.keys().any(|task| owned.is_none_or(|owned| owned.contains_key(task)))
+        };
+        if may_own(&self.revoking) {
+            return self.clone();
+        }
+        let stays = |(task, held): &(Task, Held)| target.get(task) == Some(&held.role);
+        let (assigned, revoking) = self.assigned.clone().into_iter().partition(stays);
+        let mut next = Current { assigned, revoking, is_waiting: false, ..*self };
+        if may_own(&next.revoking) {
+            // the epoch rises with each release, so that late commits for the released tasks are refused
+            next.epoch = target_epoch.min(self.epoch.saturating_add((!self.revoking.is_empty()).into()));
+            return next;
+        }
+        next.revoking.clear();
+        next.epoch = target_epoch;
+        for (task, &role) in target {
+            if next.assigned.contains_key(task) {
+                continue;
+            }
+            match is_free(task, role) {
+                true => drop(next.assigned.insert(task.clone(), Held { role, since: target_epoch })),
+                false => next.is_waiting = true,
+            }
+        }
+        next
+    }
+}
+
+/// A member: one thread of an application's process.
+#[derive(Clone, Debug)]
+pub(super) struct Member {
+    pub profile: StreamsGroupMemberMetadataValue,
+    pub current: Current,
+    pub target: Tasks,
+    /// How far the member has read the changelogs of the tasks whose state it has. Not recorded.
+    pub offsets: BTreeMap<Task, i64>,
+    /// The ends of those changelogs. Not recorded.
+    pub end_offsets: BTreeMap<Task, i64>,
+    pub session_ends: Instant,
+    /// Counts only while the member must give up tasks.
+    pub revocation_ends: Instant,
+}
+
+impl Default for Member {
+    fn default() -> Member {
+        Member {
+            profile: StreamsGroupMemberMetadataValue {
+                instance_id: None,
+                rack_id: None,
+                user_endpoint: None,
+                ..Default::default()
+            },
+            current: Current::default(),
+            target: Tasks::new(),
+            offsets: BTreeMap::new(),
+            end_offsets: BTreeMap::new(),
+            session_ends: NEVER,
+            revocation_ends: NEVER,
+        }
+    }
+}
+
+impl Member {
+    /// When the member is removed unless it acts.
+    pub(super) fn deadline(&self) -> Instant {
+        self.session_ends.min(if self.current.revoking.is_empty() { NEVER } else { self.revocation_ends })
+    }
+}
+
+/// The active, standby and warm-up tasks as Kafka's messages list them. `entry` makes the entry of a
+/// subtopology with its partitions.
+pub(super) fn to_lists<T>(tasks: &Tasks, entry: impl Fn(Str, Vec<i32>) -> T) -> [Vec<T>; 3] {
+    [Role::Active, Role::Standby, Role::Warmup].map(|role| {
+        let tasks: Vec<&Task> = tasks.iter().filter(|(_, of)| **of == role).map(|(task, _)| task).collect();
+        let subtopologies = tasks.chunk_by(|one, next| one.subtopology == next.subtopology);
+        subtopologies
+            .map(|of| entry(of[0].subtopology.clone(), of.iter().map(|task| task.partition).collect()))
+            .collect()
+    })
+}
+
+/// The reverse of [`to_lists`]. A task in several lists gets the role of the first.
+pub(super) fn from_lists<T>(lists: [&[T]; 3], entry: impl Fn(&T) -> (&Str, &Vec<i32>)) -> Tasks {
+    let mut tasks = Tasks::new();
+    for (list, role) in lists.into_iter().zip([Role::Active, Role::Standby, Role::Warmup]) {
+        for (subtopology, partitions) in list.iter().map(&entry) {
+            let subtopology = subtopology.detached();
+            for &partition in partitions {
+                tasks.entry(Task { subtopology: subtopology.clone(), partition }).or_insert(role);
+            }
+        }
+    }
+    tasks
+}

@@ -1,0 +1,235 @@
+//! Streams groups (KIP-1071). Members send the topology of their application, and the coordinator assigns its
+//! *tasks*: one for each subtopology and partition.
+//!
+//! Each change of members, topics or settings raises the group epoch. The assignor then computes a *target* for
+//! that epoch, and each member moves towards its target with its own heartbeats.
+
+mod assignor;
+mod describe;
+mod heartbeat;
+mod layout;
+mod member;
+mod records;
+mod topology;
+mod validate;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use milena_types::{ErrorCode, Instant};
+use milena_wire::Str;
+use milena_wire::group_record::GroupRecord;
+use milena_wire::messages::offset_commit_request::OffsetCommitRequest;
+use milena_wire::messages::streams_group_metadata_value::StreamsGroupMetadataValue;
+
+use crate::classic::{NEVER, Subscriptions, millis};
+use crate::flat_map::FlatMap;
+use crate::text::Quoted;
+use crate::turn::Turn;
+use crate::typed::{CommitKind, GroupType, Membership};
+pub use heartbeat::StreamsHeartbeatReply;
+use layout::Layout;
+use member::{Member, Role, Task};
+use topology::Topology;
+
+/// The member epoch of a request to join.
+const JOIN: i32 = 0;
+/// The member epoch of a static member that has left and may come back.
+const AWAY: i32 = -2;
+/// The epoch of a new group and of its empty target. Members get it while the first assignment is delayed.
+const FIRST_EPOCH: i32 = 1;
+/// The first version of OffsetCommit with member epochs.
+const MEMBER_EPOCHS_SINCE: i16 = 9;
+
+/// Why a request is refused: Kafka's code, and a sentence.
+type Refusal = (ErrorCode, String);
+
+/// A streams group.
+#[derive(Clone, Debug)]
+pub(crate) struct Streams {
+    /// The group epoch, and the topics and settings that it stands for.
+    metadata: StreamsGroupMetadataValue,
+    topology: Option<Topology>,
+    members: BTreeMap<Str, Member>,
+    /// The group epoch for which the members' targets were computed.
+    target_epoch: i32,
+    /// The members that have each task in any role, also those that are giving it up.
+    holders: BTreeMap<Task, BTreeSet<Str>>,
+    /// The member id of each static member.
+    instances: BTreeMap<Str, Str>,
+    /// The topology on the topics of the cluster. It is never computed while the log is loaded, so that it
+    /// does not depend on which of the two a broker has read first.
+    layout: Option<Layout>,
+    /// No target is computed earlier.
+    assign_at: Instant,
+    /// The member that asked all others to stop.
+    shutdown_by: Option<Str>,
+    /// Changes with the tasks of members that serve interactive queries.
+    endpoints_epoch: i32,
+    next_check: Instant,
+}
+
+impl Default for Streams {
+    fn default() -> Streams {
+        Streams {
+            metadata: StreamsGroupMetadataValue { epoch: FIRST_EPOCH, ..Default::default() },
+            topology: None,
+            members: BTreeMap::new(),
+            target_epoch: FIRST_EPOCH,
+            holders: BTreeMap::new(),
+            instances: BTreeMap::new(),
+            layout: None,
+            assign_at: Instant(0),
+            shutdown_by: None,
+            endpoints_epoch: 0,
+            next_check: NEVER,
+        }
+    }
+}
+
+impl Streams {
+    /// Removes a member, so that its tasks go to others.
+    fn remove(&mut self, turn: &mut Turn<'_>, member_id: &Str, reason: &str) {
+        turn.note(format_args!("member {} is removed: {reason}", Quoted(member_id)));
+        self.delete_member(turn, member_id);
+        self.raise_epoch(turn, self.metadata.clone());
+        if self.members.is_empty() {
+            self.shutdown_by = None;
+            self.write_target_epoch(turn);
+        }
+    }
+
+    fn member(&self, member_id: &Str) -> Result<&Member, ErrorCode> {
+        self.members.get(member_id).ok_or(ErrorCode::UnknownMemberId)
+    }
+
+    fn is_ready(&self) -> bool {
+        self.topology
+            .as_ref()
+            .is_some_and(|topology| topology.epoch() == self.metadata.validated_topology_epoch)
+    }
+}
+
+impl Membership for Streams {
+    fn group_type(&self) -> GroupType {
+        GroupType::Streams
+    }
+
+    fn state(&self) -> &'static str {
+        if self.members.is_empty() {
+            "Empty"
+        } else if !self.is_ready() {
+            "NotReady"
+        } else if self.target_epoch < self.metadata.epoch {
+            "Assigning"
+        } else if self.members.values().all(|member| member.current.is_reconciled(self.target_epoch)) {
+            "Stable"
+        } else {
+            "Reconciling"
+        }
+    }
+
+    fn has_members(&self) -> bool {
+        !self.members.is_empty()
+    }
+
+    fn load(&mut self, record: &GroupRecord) {
+        self.apply(record);
+    }
+
+    fn activate(&mut self, turn: &mut Turn<'_>) {
+        let session_ends = turn.time().after(turn.config().streams.session_timeout);
+        for member in self.members.values_mut() {
+            member.session_ends = session_ends;
+            member.revocation_ends = turn.time().after(millis(member.profile.rebalance_timeout_ms));
+            self.next_check = self.next_check.min(member.deadline());
+        }
+        // members must not mistake an epoch of this coordinator for one of the last
+        self.endpoints_epoch = turn.now.wall.get() as i32 & i32::MAX;
+    }
+
+    fn next_check(&self) -> Instant {
+        self.next_check
+    }
+
+    fn expire(&mut self, turn: &mut Turn<'_>) {
+        let now = turn.time();
+        let reason = |member: &Member| match member.session_ends <= now {
+            true => "its session has expired",
+            false => "it did not give up its tasks within its rebalance timeout",
+        };
+        let late = self.members.iter().filter(|(_, member)| member.deadline() <= now);
+        let late: Vec<(Str, &str)> = late.map(|(id, member)| (id.clone(), reason(member))).collect();
+        for (member_id, reason) in late {
+            self.remove(turn, &member_id, reason);
+        }
+        self.next_check = self.members.values().map(Member::deadline).min().unwrap_or(NEVER);
+    }
+
+    fn check_commit(&self, request: &OffsetCommitRequest, kind: CommitKind) -> Result<(), ErrorCode> {
+        let current = &self.member(&request.member_id)?.current;
+        if matches!(kind, CommitKind::Plain { version } if version < MEMBER_EPOCHS_SINCE) {
+            return Err(ErrorCode::UnsupportedVersion);
+        }
+        // A commit may cross a heartbeat that raises the epoch. It is good for tasks that the member has had
+        // ever since (KIP-1251).
+        let epoch = request.generation_id_or_member_epoch;
+        let has_kept = |topic: &Str, partition: i32| {
+            let reader = self.topology.as_ref().and_then(|topology| topology.readers.get(topic));
+            let held = reader.and_then(|id| current.get(&Task { subtopology: id.clone(), partition }));
+            held.is_some_and(|held| held.role == Role::Active && held.since <= epoch)
+        };
+        let has_kept_all = || {
+            let mut topics = request.topics.iter();
+            topics.all(|topic| topic.partitions.iter().all(|one| has_kept(&topic.name, one.partition_index)))
+        };
+        match epoch == current.epoch || (epoch < current.epoch && has_kept_all()) {
+            true => Ok(()),
+            false => Err(ErrorCode::StaleMemberEpoch),
+        }
+    }
+
+    fn check_fetch(&self, member_id: &Str, epoch: i32) -> Result<(), ErrorCode> {
+        if self.member(member_id)?.current.epoch == epoch { Ok(()) } else { Err(ErrorCode::StaleMemberEpoch) }
+    }
+
+    fn subscriptions(&self) -> Subscriptions {
+        let topology = self.topology.iter().filter(|_| self.has_members());
+        let mut topics = FlatMap::default();
+        for name in topology.flat_map(|topology| topology.readers.keys()) {
+            topics.insert(name.clone(), ());
+        }
+        Subscriptions::Known(topics)
+    }
+
+    fn tombstones(&self, group_id: &Str) -> Vec<GroupRecord> {
+        let members = self.members.keys().flat_map(|id| records::member_tombstones(group_id, id));
+        members.chain(records::group_tombstones(group_id)).collect()
+    }
+
+    fn check(&self) -> Result<(), String> {
+        let (mut active, mut targeted) = (BTreeSet::new(), BTreeSet::new());
+        let mut holders: BTreeMap<Task, BTreeSet<Str>> = BTreeMap::new();
+        for (id, member) in &self.members {
+            if member.current.epoch > self.target_epoch || member.deadline() < self.next_check {
+                return Err(format!("the epoch or the deadline of {id} does not fit its group: {self:?}"));
+            }
+            for (task, held) in member.current.held() {
+                holders.entry(task.clone()).or_default().insert(id.clone());
+                if held.role == Role::Active && !active.insert(task) {
+                    return Err(format!("{task:?} is active twice: {self:?}"));
+                }
+            }
+            if member.target.iter().any(|(task, role)| *role == Role::Active && !targeted.insert(task)) {
+                return Err(format!("the target of {id} overlaps another: {self:?}"));
+            }
+            let assigned = member.current.assigned.iter().map(|(task, held)| (task, &held.role));
+            if member.current.is_reconciled(self.target_epoch) && !assigned.eq(&member.target) {
+                return Err(format!("{id} is stable without its target: {self:?}"));
+            }
+        }
+        match holders == self.holders && self.target_epoch <= self.metadata.epoch {
+            true => Ok(()),
+            false => Err(format!("the index of tasks or the epoch of the target is wrong: {self:?}")),
+        }
+    }
+}
