@@ -28,6 +28,7 @@ mod node;
 pub mod oracle;
 pub mod plan;
 mod port;
+pub mod registry;
 mod run;
 pub mod scenario;
 pub mod shrink;

@@ -24,3 +24,14 @@ fn two_runs_of_a_seed_are_equal() {
         assert_eq!(result.unwrap_or_else(|difference| panic!("{difference}")).failure, None);
     }
 }
+
+#[test]
+fn two_registries_keep_their_schemas_under_faults() {
+    use milena_sim::registry;
+    let twice = double_run(0, registry::LIMIT, registry::run_phases);
+    let mut runs = vec![twice.unwrap_or_else(|difference| panic!("{difference}")).expect()];
+    runs.extend((1..5).map(|seed| registry::execute(seed).expect()));
+    for (event, least) in [("registered", 100), ("deleted", 10), ("unanswered", 10), ("broker faults", 10)] {
+        assert!(runs.iter().filter_map(|run| run.get(event)).sum::<u64>() >= least, "{event}: {runs:?}");
+    }
+}

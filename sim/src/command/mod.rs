@@ -11,6 +11,7 @@ mod hunt;
 mod museum;
 mod oracles;
 mod output;
+mod registry;
 mod replay;
 mod run;
 mod scenario;
@@ -45,6 +46,8 @@ struct Cli {
 enum Command {
     /// Run seeds: each draws a plan, which is run and checked
     Run(run::Run),
+    /// Run seeds of two Schema Registry instances on failing brokers
+    Registry(registry::Seeds),
     /// Run new seeds for a given time
     Hunt(hunt::Hunt),
     /// Run one plan again and show what happened
@@ -71,6 +74,7 @@ type Problem = Box<dyn std::error::Error>;
 pub fn main() -> ExitCode {
     let done = match Cli::parse().command {
         Command::Run(run) => run::run(&run),
+        Command::Registry(seeds) => Ok(registry::run(&seeds)),
         Command::Hunt(hunt) => hunt::hunt(&hunt),
         Command::Shrink(shrink) => shrink::shrink(&shrink),
         Command::Worker => crate::campaign::serve().map(|()| true).map_err(Problem::from),

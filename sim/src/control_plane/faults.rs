@@ -15,7 +15,7 @@ const DURATION_MAX: Duration = Duration::from_secs(8);
 const JUMP_MS: u64 = 600_000;
 
 /// Injects faults for `span`. Returns how many.
-pub(super) async fn inject_faults(nodes: &Nodes, span: Duration) -> u64 {
+pub(crate) async fn inject_faults(nodes: &Nodes, span: Duration) -> u64 {
     let (world, random) = (nodes.world.clone(), nodes.world.random(Salt::Faults));
     let until = world.now() + span;
     let mut faults = 0;

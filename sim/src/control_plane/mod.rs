@@ -3,10 +3,10 @@
 //! the run. No records are written; that is tested by plans of several nodes (`campaign`).
 
 mod clients;
-mod faults;
+pub(crate) mod faults;
 mod known_state;
 mod metadata_reader;
-mod nodes;
+pub(crate) mod nodes;
 mod oracles;
 mod partition_changes;
 

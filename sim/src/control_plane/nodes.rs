@@ -19,7 +19,7 @@ use crate::world::World;
 /// The cluster's id.
 const CLUSTER: &str = "milena-several-nodes-1";
 /// The port of the client listener.
-pub(super) const PORT: u16 = 9092;
+pub(crate) const PORT: u16 = 9092;
 /// The port of the controller listener.
 const CONTROLLER_PORT: u16 = 9093;
 /// How often the supervisor checks the nodes.
@@ -29,7 +29,7 @@ const BROKERS: u16 = 2;
 
 /// The roles and settings of the nodes.
 #[derive(Clone, Debug)]
-pub(super) struct Shape {
+pub(crate) struct Shape {
     controllers: u16,
     /// Whether brokers are separate nodes.
     apart: bool,
@@ -40,7 +40,7 @@ pub(super) struct Shape {
 
 impl Shape {
     /// Draws the roles and settings for this number of controllers.
-    pub(super) fn draw(world: &World, controllers: u16) -> Shape {
+    pub(crate) fn draw(world: &World, controllers: u16) -> Shape {
         let random = world.random(Salt::Config);
         let heartbeat = random.between(100, 1_000);
         let session = heartbeat + random.between(500, 8_000);
@@ -67,6 +67,11 @@ impl Shape {
             ),
         };
         Shape { controllers, apart, configured, knobs }
+    }
+
+    /// Adds lines to the properties of every node.
+    pub(crate) fn with(self, properties: &str) -> Shape {
+        Shape { knobs: self.knobs + properties, ..self }
     }
 
     fn nodes(&self) -> u16 {
@@ -131,9 +136,9 @@ fn first_voter(index: u16) -> InitialController {
 
 /// All nodes. Clones share their state.
 #[derive(Clone)]
-pub(super) struct Nodes {
+pub(crate) struct Nodes {
     /// The world.
-    pub(super) world: World,
+    pub(crate) world: World,
     shape: Arc<Shape>,
     metadata_reader: MetadataReader,
     oracles: Oracles,
@@ -152,7 +157,7 @@ struct State {
 }
 
 impl Nodes {
-    pub(super) fn new(world: &World, shape: Shape, metadata_reader: &MetadataReader) -> Nodes {
+    pub(crate) fn new(world: &World, shape: Shape, metadata_reader: &MetadataReader) -> Nodes {
         let lab = world.node("lab");
         lab.boot_idle();
         let state = Arc::new(Mutex::new(vec![State::default(); usize::from(shape.nodes())]));
@@ -187,12 +192,12 @@ impl Nodes {
     }
 
     /// The hosts of the brokers.
-    pub(super) fn brokers(&self) -> Vec<String> {
+    pub(crate) fn brokers(&self) -> Vec<String> {
         (0..self.count()).filter(|index| self.shape.is_broker(*index)).map(host).collect()
     }
 
     /// Keeps all nodes running from now on.
-    pub(super) fn supervise(&self) {
+    pub(crate) fn supervise(&self) {
         let nodes = self.clone();
         drop(self.lab.spawn("supervisor", async move {
             loop {
@@ -289,7 +294,7 @@ impl Nodes {
     }
 
     /// Repairs all faults.
-    pub(super) fn heal(&self) {
+    pub(crate) fn heal(&self) {
         self.world.heal_all();
         for index in 0..self.count() {
             self.node(index).resume();
@@ -308,7 +313,7 @@ impl Nodes {
     }
 
     /// Waits until all nodes serve.
-    pub(super) async fn until_all_serve(&self, patience: Duration) -> bool {
+    pub(crate) async fn until_all_serve(&self, patience: Duration) -> bool {
         let until = self.world.now() + patience;
         while !self.all_serve() {
             if self.world.now() >= until {
@@ -320,7 +325,7 @@ impl Nodes {
     }
 
     /// The nodes that do not serve, and why each ended last.
-    pub(super) fn last_end(&self) -> String {
+    pub(crate) fn last_end(&self) -> String {
         let state = self.lock().clone();
         let silent = (0..self.count()).zip(&state).filter(|(_, state)| state.serves.is_none());
         let reported = |(index, state): (u16, &State)| {

@@ -37,6 +37,7 @@ use crate::replication::isr_changes::IsrChanges;
 use crate::replication::replica_removal::ReplicaRemoval;
 use crate::replication::{leader, replica_repair};
 use crate::replication_throttles::Throttles;
+use crate::schema_validation::SchemaValidation;
 use crate::snapshot::{Hosted, Snapshot};
 
 /// A running broker.
@@ -52,6 +53,7 @@ pub struct Broker {
     /// Runs work that takes long, such as decompression, outside the lanes.
     pub(crate) off_lane: OffLane,
     pub(crate) validators: Validators,
+    pub(crate) schemas: Arc<SchemaValidation>,
     pub(crate) producer_ids: Arc<ProducerIds>,
     pub(crate) auto_topic_creation: AutoTopicCreation,
     pub(crate) coordinators: Arc<Coordinators>,
@@ -133,6 +135,7 @@ impl Broker {
             purgatory: services.purgatory.clone(),
             fetch_sessions: FetchSessions::new(runtime, config.server.fetch_session_slots),
             validators: Validators::new(runtime, &off_lane),
+            schemas: SchemaValidation::new(runtime, &metadata, &config, &off_lane),
             off_lane,
             producer_ids,
             auto_topic_creation: AutoTopicCreation::new(runtime, &controller, &config.server),

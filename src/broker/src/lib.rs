@@ -22,6 +22,7 @@ mod partition;
 mod registration;
 mod replication;
 mod replication_throttles;
+mod schema_validation;
 mod service;
 mod snapshot;
 mod work_budget;

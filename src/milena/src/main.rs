@@ -30,6 +30,7 @@ fn run(cli: Cli) -> Result<(), Problem> {
     host.block_on(async {
         match cli.command {
             Command::Serve(serve) => command::serve::run(&host, serve).await,
+            Command::Registry(asked) => command::registry::run(&host, asked).await,
             Command::Dev(dev) => command::dev::run(&host, dev).await,
             Command::Format(asked) => command::format::run(&runtime, asked).await,
             Command::RandomUuid => {

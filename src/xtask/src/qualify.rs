@@ -37,6 +37,21 @@ const SECTIONS: &[Section] = &[
         command: &["tests/compose/run"],
     },
     Section {
+        name: "registry",
+        shows: "Confluent's Python client and serialisers work with the registry, beside Milena and beside Apache Kafka",
+        command: &["tests/registry/run"],
+    },
+    Section {
+        name: "registry-seeds",
+        shows: "two registries on failing brokers lose no schema and use no id twice",
+        command: &["cargo", "campaign", "registry", "--seeds", "500"],
+    },
+    Section {
+        name: "registry-size",
+        shows: "start, time to register and memory of a registry with 10,000 schemas",
+        command: &["tests/bench/registry"],
+    },
+    Section {
         name: "verdicts",
         shows: "configuration values are accepted and refused as by Kafka 4.4's own classes",
         command: &["tests/golden/verdicts"],

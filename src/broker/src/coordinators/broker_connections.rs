@@ -1,4 +1,4 @@
-//! Connections to other brokers for the requests of transactions.
+//! Connections to other brokers for the requests of transactions and of schema validation.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

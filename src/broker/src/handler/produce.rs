@@ -195,6 +195,7 @@ async fn append(
         if !has_transaction && batches.iter().any(|batch| batch.header.attributes.is_transactional()) {
             return Err(ErrorCode::TransactionalIdAuthorizationFailed.into());
         }
+        broker.schemas.check(of?.name.as_str(), &settings, &batches).await?;
         partition.append(batches, acks, verification).await
     };
     match appended.await {

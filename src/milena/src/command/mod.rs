@@ -1,6 +1,7 @@
 //! The command line: all options and their examples. There is one file per command.
 
 pub mod cluster;
+pub mod companions;
 pub mod configuration;
 pub mod consume;
 pub mod dev;
@@ -8,6 +9,7 @@ pub mod format;
 pub mod group;
 pub mod moves;
 pub mod produce;
+pub mod registry;
 pub mod serve;
 pub mod settings;
 pub mod sources;
@@ -41,6 +43,8 @@ pub enum Command {
     Serve(serve::Serve),
     /// Run a cluster of several nodes in one process, for trying one out
     Dev(dev::Dev),
+    /// Run a Schema Registry beside any Kafka cluster
+    Registry(registry::RunRegistry),
     /// Prepare a node's directories for a cluster of several nodes
     Format(format::FormatNode),
     /// Print a random id for a cluster or a directory

@@ -1,0 +1,135 @@
+//! Two instances of the Schema Registry on a cluster with the faults of `control_plane`. The instances are
+//! killed, paused and cut off too, and their topic is compacted. Clients use HTTP; `history` has the checks.
+
+mod clients;
+mod history;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use milena_client::HostPort;
+use milena_config::{Endpoint, ServerConfig};
+use milena_http::Server;
+use milena_registry::Registry;
+
+use crate::control_plane::Agreement;
+use crate::control_plane::faults::inject_faults;
+use crate::control_plane::nodes::{Nodes, PORT, Shape};
+use crate::{Node, RunResult, Salt, World, run, start};
+use clients::User;
+use history::History;
+
+/// The time limit of a run in virtual time.
+pub const LIMIT: Duration = Duration::from_secs(900);
+/// How long nodes may take to serve without faults.
+const TIMEOUT: Duration = Duration::from_secs(120);
+const INSTANCES: [&str; 2] = ["registry1", "registry2"];
+const HTTP_PORT: u16 = 8081;
+const USERS: u64 = 4;
+/// Small fetches make a load take several steps.
+const BROKER_SETTINGS: &str = "min.insync.replicas=2\nfetch.max.bytes=2048\nlog.roll.ms=3000\n\
+    log.cleaner.backoff.ms=1000\nlog.cleaner.min.cleanable.ratio=0.01\n";
+
+/// How often each kind of event happened.
+pub type Counts = BTreeMap<&'static str, u64>;
+
+/// Runs `seed`.
+pub fn execute(seed: u64) -> RunResult<Counts> {
+    run(seed, LIMIT, run_phases)
+}
+
+/// The phases of a run. Public, so that a test can run it twice.
+pub async fn run_phases(world: World) -> Counts {
+    let nodes = Nodes::new(&world, Shape::draw(&world, 3).with(BROKER_SETTINGS), &Agreement::default());
+    nodes.supervise();
+    let instances = INSTANCES.map(|name| boot_instance(&nodes, name));
+    let machine = world.node("users");
+    machine.boot_idle();
+    let runtime = machine.runtime().expect("it was booted");
+    let history = runtime.shared(History::new(&world));
+    let user = User { world: world.clone(), runtime, history: history.clone() };
+    until_brokers_serve(&nodes).await;
+    let span = world.random(Salt::Faults).span(Duration::from_secs(10), Duration::from_secs(40));
+    let until = world.now() + span;
+    let mut tasks: Vec<_> =
+        (0..USERS).map(|number| machine.spawn("user", user.clone().work(number, until))).collect();
+    for instance in &instances {
+        tasks.push(machine.spawn("faults", disturb(nodes.clone(), instance.clone(), until)));
+    }
+    // calm times between faults let the instances compete
+    let mut faults = 0;
+    while world.now() < until {
+        world.sleep(Duration::from_secs(4)).await;
+        faults += inject_faults(&nodes, Duration::from_secs(5)).await;
+    }
+    nodes.heal();
+    for task in tasks {
+        task.join().await;
+    }
+    until_brokers_serve(&nodes).await;
+    // one instance has followed the topic, and the other reads what compaction has left
+    instances[0].kill();
+    instances[0].restart();
+    machine.spawn("final check", user.check_instances()).join().await;
+    let mut counts = history.with_now(|history| history.counts.clone());
+    counts.insert("broker faults", faults);
+    counts.insert("registry starts", instances.iter().map(Node::incarnation).sum());
+    counts
+}
+
+async fn until_brokers_serve(nodes: &Nodes) {
+    if !nodes.until_all_serve(TIMEOUT).await {
+        nodes.world.fail("several-live", format!("not all nodes serve without faults: {}", nodes.last_end()));
+    }
+}
+
+fn boot_instance(nodes: &Nodes, name: &str) -> Node {
+    let (world, node) = (nodes.world.clone(), nodes.world.node(name));
+    let brokers: Vec<HostPort> =
+        nodes.brokers().into_iter().map(|host| HostPort { host, port: PORT }).collect();
+    node.boot(start(move |runtime| {
+        let (world, brokers) = (world.clone(), brokers.clone());
+        async move {
+            let mut config = ServerConfig::default();
+            config.registry.replication_factor = Some(brokers.len() as i16);
+            let registry = Registry::start(&runtime, brokers, &config.registry);
+            let at = Endpoint { host: String::new(), port: HTTP_PORT };
+            let _server =
+                Server::start(&runtime, &at, &config.http, registry.clone()).await.expect("the port is free");
+            if let Err(error) = registry.load().await {
+                world.fail("registry-live", error);
+            }
+            std::future::pending().await
+        }
+    }));
+    node
+}
+
+/// One fault of `instance` after the other. Each is repaired before the next.
+async fn disturb(nodes: Nodes, instance: Node, until: Duration) {
+    let (world, random) = (&nodes.world, nodes.world.random(Salt::Faults));
+    let some_time = |ms| Duration::from_millis(random.below(ms));
+    while world.now() < until {
+        world.sleep(some_time(6000)).await;
+        let broker = world.node(&random.pick(&nodes.brokers()).clone());
+        match random.below(6) {
+            0 | 1 => {
+                instance.kill();
+                world.sleep(some_time(500)).await;
+                instance.restart();
+            }
+            2 => {
+                instance.pause();
+                world.sleep(some_time(3000)).await;
+                instance.resume();
+            }
+            3 => _ = world.reset_connections(&instance, &broker),
+            way => {
+                let (from, to) = if way == 4 { (&instance, &broker) } else { (&broker, &instance) };
+                world.link(from, to, |link| link.blocked = true);
+                world.sleep(some_time(7000)).await;
+                world.link(from, to, |link| link.blocked = false);
+            }
+        }
+    }
+}

@@ -1,0 +1,135 @@
+//! The schema ids and GUIDs in the registry's topic, with their subjects. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use milena_batch::Record;
+use milena_config::SubjectStrategy;
+use serde_json::Value;
+
+/// How a record names its schema.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) enum SchemaId {
+    Number(i64),
+    Guid(u128),
+}
+
+impl SchemaId {
+    /// Reads the start of a key, value or header.
+    pub(super) fn of(bytes: &[u8]) -> Option<SchemaId> {
+        match bytes.split_first()? {
+            (0, rest) => Some(SchemaId::Number(i32::from_be_bytes(*rest.first_chunk()?).into())),
+            (1, rest) => Some(SchemaId::Guid(u128::from_be_bytes(*rest.first_chunk()?))),
+            _ => None,
+        }
+    }
+}
+
+impl fmt::Display for SchemaId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            SchemaId::Number(id) => write!(f, "id {id}"),
+            SchemaId::Guid(guid) => write!(f, "GUID {guid:032x}"),
+        }
+    }
+}
+
+/// A subject without its context, the context, and a version.
+type Place = (String, String, i64);
+
+/// Soft-deleted versions and all contexts count, since consumers can resolve their ids.
+#[derive(Default)]
+pub(super) struct KnownSchemas {
+    ids: BTreeMap<Place, [SchemaId; 2]>,
+    places: BTreeSet<(SchemaId, Place)>,
+}
+
+impl KnownSchemas {
+    /// Applies a record of the registry's topic. Those that are not about a schema are skipped.
+    pub(super) fn apply(&mut self, record: &Record) {
+        let json = |bytes: Option<&[u8]>| serde_json::from_slice::<Value>(bytes.unwrap_or_default());
+        let key = json(record.key.as_deref()).unwrap_or_default();
+        let (Some("SCHEMA"), Some(name), Some(version)) =
+            (key["keytype"].as_str(), key["subject"].as_str(), key["version"].as_i64())
+        else {
+            return;
+        };
+        let (context, subject) =
+            name.strip_prefix(":.").and_then(|rest| rest.split_once(':')).unwrap_or(("", name));
+        let place = (subject.to_owned(), context.to_owned(), version);
+        for id in self.ids.remove(&place).into_iter().flatten() {
+            self.places.remove(&(id, place.clone()));
+        }
+        let value = json(record.value.as_deref()).unwrap_or_default();
+        if let Some(id) = value["id"].as_i64() {
+            let ids = [SchemaId::Number(id), SchemaId::Guid(guid(&value))];
+            self.places.extend(ids.map(|id| (id, place.clone())));
+            self.ids.insert(place, ids);
+        }
+    }
+
+    /// Whether `id` is registered for the `part` (key or value) of `topic`. The broker parses no schemas, so
+    /// any text counts as a record name.
+    pub(super) fn allows(&self, id: SchemaId, strategy: SubjectStrategy, topic: &str, part: &str) -> bool {
+        let start = match strategy {
+            SubjectStrategy::Topic => format!("{topic}-{part}"),
+            SubjectStrategy::TopicRecord => format!("{topic}-"),
+            SubjectStrategy::Record => String::new(),
+        };
+        let first = self.places.range((id, (start.clone(), String::new(), i64::MIN))..).next();
+        first.is_some_and(|(found, (subject, ..))| {
+            *found == id
+                && subject.starts_with(&start)
+                && (strategy != SubjectStrategy::Topic || *subject == start)
+        })
+    }
+}
+
+/// The GUID is not stored: it is the MD5 hash of these parts of the value, as in the registry.
+fn guid(value: &Value) -> u128 {
+    const RULE: [&str; 11] = [
+        "name",
+        "doc",
+        "kind",
+        "mode",
+        "type",
+        "tags",
+        "params",
+        "expr",
+        "onSuccess",
+        "onFailure",
+        "disabled",
+    ];
+    let (metadata, rules) = (&value["metadata"], &value["ruleSet"]);
+    let mut hash = md5::Context::new();
+    let mut add =
+        |object: &Value, fields: &[&str]| fields.iter().for_each(|name| feed(&mut hash, &object[name]));
+    let present = serde_json::json!({ "metadata": metadata.is_object(), "ruleSet": rules.is_object() });
+    add(value, &["schema"]);
+    for reference in value["references"].as_array().into_iter().flatten() {
+        add(reference, &["name", "subject", "version"]);
+    }
+    add(&present, &["metadata"]);
+    add(metadata, &["tags", "properties", "sensitive"]);
+    add(&present, &["ruleSet"]);
+    for list in ["migrationRules", "domainRules", "encodingRules"] {
+        rules[list].as_array().into_iter().flatten().for_each(|rule| add(rule, &RULE));
+    }
+    add(rules, &["enableAt"]);
+    u128::from_be_bytes(hash.finalize().0)
+}
+
+/// The parser limits the depth to 128.
+fn feed(hash: &mut md5::Context, value: &Value) {
+    match value {
+        Value::Null | Value::Bool(false) => {}
+        Value::Bool(true) => hash.consume([1]),
+        Value::Number(number) => hash.consume((number.as_i64().unwrap_or(0) as i32).to_be_bytes()),
+        Value::String(text) => hash.consume(text),
+        Value::Array(items) => items.iter().for_each(|item| feed(hash, item)),
+        Value::Object(fields) => fields.iter().for_each(|(name, field)| {
+            hash.consume(name);
+            feed(hash, field);
+        }),
+    }
+}

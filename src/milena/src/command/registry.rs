@@ -1,0 +1,93 @@
+//! `milena registry`: runs the Schema Registry beside any Kafka cluster, or as the child of `milena serve`.
+
+use clap::Args;
+use milena_config::{
+    Endpoint, HttpConfig, RegistryConfig, Setting, Settings, parse_set, read_properties, resolve_providers,
+};
+use milena_host::Host;
+use milena_http::Server;
+use milena_registry::Registry;
+use milena_runtime::select;
+
+use super::sources::{self, LocalSources};
+use super::{Bootstrap, Problem, companions};
+use crate::output;
+
+/// The options of the registry.
+#[derive(Args)]
+#[command(after_help = "\
+Examples:
+  milena registry --bootstrap kafka-1:9092,kafka-2:9092
+  milena registry --listen 0.0.0.0:8081 --config registry.properties
+  milena serve --set http.listeners=registry://127.0.0.1:8081     a broker with its own registry
+
+The keys are http.listeners, milena.http.* and milena.registry.*.")]
+pub struct RunRegistry {
+    #[command(flatten)]
+    bootstrap: Bootstrap,
+    /// The address for HTTP; port 0 selects a free port [default: http.listeners, or 127.0.0.1:8081]
+    #[arg(long, value_name = "HOST:PORT", value_parser = Endpoint::parse)]
+    listen: Option<Endpoint>,
+    /// A properties file
+    #[arg(long, value_name = "FILE")]
+    config: Option<String>,
+    /// A setting as in the file; may be given several times
+    #[arg(long = "set", value_name = "KEY=VALUE")]
+    settings: Vec<String>,
+    /// Take the settings from the parent process, and end with it
+    #[arg(long, hide = true)]
+    child: bool,
+}
+
+impl RunRegistry {
+    fn settings(&self) -> Result<Vec<Setting>, Problem> {
+        let mut all = Vec::new();
+        if let Some(file) = &self.config {
+            let bytes = sources::read(file).map_err(|error| format!("{file}: {error}"))?;
+            all = read_properties(&bytes, file).map_err(|error| error.to_string())?;
+        }
+        for text in &self.settings {
+            all.push(parse_set(text).map_err(|error| format!("{text:?}: {error}"))?);
+        }
+        // ignoring the keys of Confluent's file would select another topic, or drop authentication
+        let is_foreign =
+            |one: &&Setting| !companions::is_key(&one.key) && !one.key.starts_with("config.providers");
+        if let Some(Setting { key, origin, .. }) = all.iter().find(is_foreign) {
+            return Err(format!(
+                "{origin}: `{key}` is not a key of the registry; see `milena registry --help`"
+            ));
+        }
+        resolve_providers(all, &LocalSources).map_err(|error| error.to_string())
+    }
+}
+
+/// Runs until SIGINT or SIGTERM.
+pub async fn run(host: &Host, asked: RunRegistry) -> Result<(), Problem> {
+    let settings = if asked.child { companions::attach_to_parent()? } else { asked.settings()? };
+    let (settings, warnings) = Settings::from(settings).map_err(|error| error.to_string())?;
+    warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+    let http = HttpConfig::new(&settings).map_err(|error| error.to_string())?;
+    let config = RegistryConfig::new(&settings).map_err(|error| error.to_string())?;
+    let addresses = match asked.listen {
+        Some(address) => vec![address],
+        None if http.registry.is_empty() => vec![Endpoint { host: "127.0.0.1".to_owned(), port: 8081 }],
+        None => http.registry.clone(),
+    };
+    let mut signals = host.shutdown_signal().map_err(|error| format!("cannot wait for signals: {error}"))?;
+    let runtime = host.runtime();
+    let registry = Registry::start(&runtime, asked.bootstrap.bootstrap, &config);
+    let mut servers = Vec::new();
+    for at in &addresses {
+        let server = Server::start(&runtime, at, &http, registry.clone()).await;
+        servers.push(server.map_err(|error| format!("the registry cannot listen on {at}: {error}"))?);
+    }
+    select! {
+        loaded = registry.load() => loaded.map_err(|error| format!("the registry cannot start: {error}"))?,
+        _ = signals.next() => return Ok(()),
+    }
+    for server in &servers {
+        output::line(format_args!("milena: registry at http://{}", server.address()));
+    }
+    signals.next().await;
+    Ok(())
+}

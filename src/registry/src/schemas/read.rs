@@ -1,0 +1,204 @@
+//! Lists and returns schemas.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+use serde_json::json;
+
+use super::record::{Reference, Version};
+use super::state::{Schemas, Stored, no_schema, no_subject, no_version};
+use crate::call::{Call, Decision, reply};
+use crate::contract::{Metadata, RuleSet};
+use crate::error::{Code, Result};
+use crate::subject;
+
+/// A version in a response.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct View<'a> {
+    #[serde(skip)]
+    pub source: &'a Version,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub subject: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub version: Option<i32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub id: Option<i32>,
+    pub guid: String,
+    pub schema_type: &'a str,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub references: Vec<Reference>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub metadata: Option<&'a Metadata>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rule_set: Option<&'a RuleSet>,
+    pub schema: Cow<'a, str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub aliases: Option<&'a Vec<&'a String>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_id: Option<i32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ts: Option<i64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub deleted: Option<bool>,
+}
+
+impl<'a> View<'a> {
+    pub fn of(source: &'a Version) -> View<'a> {
+        let hex = format!("{:032x}", source.guid());
+        View {
+            source,
+            subject: Some(&source.subject),
+            version: Some(source.version),
+            id: Some(source.id),
+            guid: [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]].join("-"),
+            schema_type: &source.schema_type,
+            references: source.references.clone(),
+            metadata: source.metadata.as_ref(),
+            rule_set: source.rule_set.as_ref(),
+            schema: Cow::Borrowed(&source.schema),
+            aliases: None,
+            max_id: None,
+            ts: None,
+            deleted: None,
+        }
+    }
+
+    pub fn stored(stored: &'a Stored) -> View<'a> {
+        View { ts: Some(stored.time.get()), deleted: Some(stored.deleted), ..View::of(stored) }
+    }
+
+    fn without_place(stored: &'a Stored) -> View<'a> {
+        View { subject: None, version: None, id: None, ..View::stored(stored) }
+    }
+}
+
+impl Schemas {
+    /// Applies the parameters `format` and `referenceFormat`.
+    pub(super) fn formatted<'a>(&self, call: &Call, mut view: View<'a>) -> Result<View<'a>> {
+        if !call.text("format").is_empty() {
+            view.schema = self.parse(view.source)?.formatted(call.text("format")).into();
+        }
+        if call.text("referenceFormat") == "qualified" {
+            for reference in &mut view.references {
+                reference.subject = subject::within(view.source.context(), &reference.subject);
+            }
+        }
+        Ok(view)
+    }
+
+    fn text_only(&self, call: &Call, version: &Version) -> Result<Decision> {
+        let text = self.formatted(call, View::of(version))?.schema.into_owned();
+        Ok(Decision { records: Vec::new(), reply: Some(text.into()) })
+    }
+
+    pub(super) fn list_subjects(&self, call: &Call) -> Result<Decision> {
+        let everything = if call.context.is_some() { "" } else { ":*:" };
+        let prefix = call.subject(call.target.value("subjectPrefix").unwrap_or(everything));
+        let mut is_deleted: BTreeMap<&str, bool> = BTreeMap::new();
+        for stored in self.all().filter(|stored| subject::has_prefix(&stored.subject, &prefix)) {
+            *is_deleted.entry(&stored.subject).or_insert(true) &= stored.deleted;
+        }
+        call.page(is_deleted.into_iter().filter(|(_, deleted)| call.shows(*deleted)).map(|(name, _)| name))
+    }
+
+    pub(super) fn list_versions(&self, call: &Call, subject: &str) -> Result<Decision> {
+        self.versions(subject, call.shows(true)).next().ok_or_else(|| no_subject(subject))?;
+        let signed = call.flag("deletedAsNegative");
+        let shown = self.versions(subject, true).filter(|stored| signed || call.shows(stored.deleted));
+        call.page(
+            shown.map(|stored| i64::from(stored.version) * if signed && stored.deleted { -1 } else { 1 }),
+        )
+    }
+
+    pub(super) fn list_schemas(&self, call: &Call) -> Result<Decision> {
+        let prefix = call.subject(call.text("subjectPrefix"));
+        let mut aliases: BTreeMap<String, Vec<&String>> = BTreeMap::new();
+        for (name, config) in &self.configs {
+            if config.alias.is_some() && call.flag("aliases") && subject::has_prefix(name, &prefix) {
+                aliases.entry(self.resolve_alias(name.clone())).or_default().push(name);
+            }
+        }
+        let is_wanted = |name: &str| subject::has_prefix(name, &prefix) || aliases.contains_key(name);
+        let mut found: Vec<&Stored> =
+            self.all().filter(|one| call.shows(one.deleted) && is_wanted(&one.subject)).collect();
+        if call.flag("latestOnly") {
+            found =
+                found.chunk_by(|a, b| a.subject == b.subject).filter_map(|all| all.last().copied()).collect();
+        }
+        let executor = call.text("ruleType");
+        found.retain(|one| executor.is_empty() || one.rule_set.iter().any(|rules| rules.has_type(executor)));
+        call.page(found.iter().map(|one| View { aliases: aliases.get(&one.subject), ..View::stored(one) }))
+    }
+
+    pub(super) fn about_version(
+        &self,
+        call: &Call,
+        subject: &str,
+        number: i32,
+        path: &[&str],
+    ) -> Result<Decision> {
+        let deleted = call.flag("deleted") || path == ["referencedby"];
+        let found = self.candidates(subject).find_map(|name| self.version(&name, number, deleted));
+        let found = found.ok_or_else(|| self.missing(subject, deleted, no_version(number)))?;
+        match path {
+            [] => reply(&self.formatted(call, View::stored(found))?),
+            ["schema"] => self.text_only(call, found),
+            ["referencedby"] => {
+                let referrers = self.referrers(found).filter(|referrer| call.shows(referrer.deleted));
+                call.page(referrers.map(|referrer| referrer.id).collect::<BTreeSet<_>>())
+            }
+            _ => Err(call.not_found()),
+        }
+    }
+
+    pub(super) fn latest_with_metadata(&self, call: &Call, subject: &str) -> Result<Decision> {
+        let wanted = || call.target.values("key").zip(call.target.values("value"));
+        let deleted = call.flag("deleted");
+        let found = self.versions(subject, deleted).rfind(|stored| {
+            stored.metadata.is_some() && wanted().all(|(key, value)| stored.property(key) == Some(value))
+        });
+        let found = found.ok_or_else(|| self.missing(subject, deleted, no_schema()))?;
+        reply(&self.formatted(call, View::stored(found))?)
+    }
+
+    pub(super) fn about_id(&self, call: &Call, id: &str, path: &[&str]) -> Result<Decision> {
+        let id: i32 = id.parse().map_err(|_| call.not_found())?;
+        // each context has its own ids; the subject says which context is meant
+        let scope = self.resolve_alias(call.subject(call.text("subject")));
+        let in_subject =
+            |name: String| self.with_id(subject::context(&name), id).find(|one| one.subject == name);
+        let found = self.candidates(&scope).find_map(in_subject);
+        let found = found.or_else(|| self.with_id(subject::context(&scope), id).next());
+        let found = found.ok_or_else(|| Code::SchemaNotFound.with(format!("Schema {id} not found")))?;
+        let uses = self.with_id(found.context(), id).filter(|stored| call.shows(stored.deleted));
+        match path {
+            [] => {
+                let view = if scope.is_empty() { View::without_place(found) } else { View::stored(found) };
+                let max_id = call.flag("fetchMaxId").then(|| self.max_id(found.context()));
+                reply(&self.formatted(call, View { id: None, max_id, ..view })?)
+            }
+            ["schema"] => self.text_only(call, found),
+            ["subjects"] => call.page(uses.map(|stored| &stored.subject).collect::<BTreeSet<_>>()),
+            ["versions"] => {
+                call.page(uses.map(|one| json!({ "subject": one.subject, "version": one.version })))
+            }
+            _ => Err(call.not_found()),
+        }
+    }
+
+    pub(super) fn about_guid(&self, call: &Call, guid: &str, path: &[&str]) -> Result<Decision> {
+        let number = u128::from_str_radix(&guid.replace('-', ""), 16);
+        let uses = number.into_iter().flat_map(|number| self.with_guid(number));
+        let ids: BTreeMap<(&str, i32), &Stored> = uses.map(|one| ((one.context(), one.id), one)).collect();
+        match (path, ids.values().next()) {
+            ([], Some(found)) => reply(&self.formatted(call, View::without_place(found))?),
+            ([], None) => Err(Code::SchemaNotFound.with(format!("Schema {guid} not found"))),
+            (["ids"], _) => {
+                call.page(ids.keys().map(|(context, id)| json!({ "context": context, "id": id })))
+            }
+            _ => Err(call.not_found()),
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! Runs a core over its topic: read to the end, decide, append, read back, reply.
+//!
+//! Every future here may be dropped. The state follows only what was read, and an abandoned append either
+//! lands at the offset for which it was decided or is refused.
+
+use std::time::Duration;
+
+use milena_client::{Fetched, OffsetSpec, Record};
+use milena_runtime::Runtime;
+use milena_runtime::sync::Mutex;
+use milena_types::{ErrorCode, Offset, TopicId};
+
+use crate::call::{Call, Core, Decision, Entry};
+use crate::error::{ApiError, Code};
+use crate::topic::{Topic, TopicError};
+
+/// How long a request waits for the end of the topic before it is answered from memory, if it can be.
+const READ_PATIENCE: Duration = Duration::from_secs(2);
+/// The time limit of a request that needs the brokers.
+const WRITE_PATIENCE: Duration = Duration::from_secs(15);
+const RETRY_BACKOFF: Duration = Duration::from_millis(50);
+
+pub(crate) struct Store<C> {
+    runtime: Runtime,
+    topic: Topic,
+    state: Mutex<State<C>>,
+    /// Keeps the requests of this instance from competing for an offset.
+    writer: Mutex<()>,
+}
+
+struct State<C> {
+    core: C,
+    /// `None` until the topic is prepared.
+    topic_id: Option<TopicId>,
+    /// The offset after the last applied record.
+    position: Offset,
+    health: Health,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Health {
+    /// The topic has never been read to its end.
+    Loading,
+    Current,
+    /// The last attempt to read to the end failed.
+    Behind,
+}
+
+impl From<TopicError> for ApiError {
+    fn from(error: TopicError) -> ApiError {
+        let code = match &error {
+            TopicError::Client(error) if error.code() == Some(ErrorCode::MessageTooLarge) => Code::TooLarge,
+            _ => Code::Store,
+        };
+        code.with(format!("Error in the registry's store: {error}"))
+    }
+}
+
+impl<C: Core> Store<C> {
+    pub fn new(runtime: &Runtime, topic: Topic, core: C) -> Store<C> {
+        let state = State { core, topic_id: None, position: Offset::ZERO, health: Health::Loading };
+        Store { runtime: runtime.clone(), topic, state: Mutex::new(state), writer: Mutex::new(()) }
+    }
+
+    pub async fn answer(&self, call: &Call) -> Result<Decision, ApiError> {
+        let mut health = self.state.lock().await.health;
+        if health == Health::Current
+            && !matches!(self.runtime.timeout(READ_PATIENCE, self.catch_up()).await, Ok(Ok(())))
+        {
+            health = Health::Behind;
+            self.state.lock().await.health = health;
+        }
+        let mut decided = None;
+        if health != Health::Loading {
+            let state = self.state.lock().await;
+            match state.core.decide(call) {
+                Ok(decision) if decision.records.is_empty() => return Ok(decision),
+                decision if health == Health::Current => decided = Some((state.position, decision?)),
+                // clients take "not found" as final, so old state never refuses a request
+                _ => {}
+            }
+        }
+        self.runtime.timeout(WRITE_PATIENCE, self.commit(call, decided)).await.map_err(|_| {
+            Code::TimedOut
+                .with(format!("Topic {} is not available; a change may still take effect", self.topic.name))
+        })?
+    }
+
+    /// Decides again until a decision is stored. `decided` was made when the topic ended at that offset.
+    async fn commit(
+        &self,
+        call: &Call,
+        mut decided: Option<(Offset, Decision)>,
+    ) -> Result<Decision, ApiError> {
+        let _turn = self.writer.lock().await;
+        loop {
+            if decided.is_none() {
+                self.catch_up().await?;
+            }
+            let (end, decision) = {
+                let state = self.state.lock().await;
+                match decided.take() {
+                    Some((end, decision)) if end == state.position => (end, decision),
+                    _ => (state.position, state.core.decide(call)?),
+                }
+            };
+            if decision.records.is_empty() || self.append(end, &decision.records, call).await? {
+                return Ok(decision);
+            }
+        }
+    }
+
+    /// Whether `records` are committed at `end`. If not, another writer's are.
+    async fn append(&self, end: Offset, records: &[Entry], call: &Call) -> Result<bool, TopicError> {
+        loop {
+            match self.topic.offer(end, records, call.now).await {
+                Err(error) if !error.is_retriable() => return Err(error.into()),
+                _ => {}
+            }
+            let fetched = self.read(end).await?;
+            if fetched.next_offset > end {
+                return Ok(fetched.records.iter().take(records.len()).map(entry).eq(records.iter().cloned()));
+            }
+            self.runtime.sleep(RETRY_BACKOFF).await;
+        }
+    }
+
+    /// Applies everything that was committed before this call.
+    pub async fn catch_up(&self) -> Result<(), TopicError> {
+        if self.state.lock().await.topic_id.is_none() {
+            let (id, start) = self.topic.prepare().await?;
+            let mut state = self.state.lock().await;
+            if state.topic_id.is_none() {
+                (state.topic_id, state.position) = (Some(id), start);
+            }
+        }
+        let mut position = self.state.lock().await.position;
+        let end = self.topic.offset(OffsetSpec::Latest).await?;
+        let id = self.topic.info().await?.id;
+        if end < position || self.state.lock().await.topic_id != Some(id) {
+            return Err(self
+                .topic
+                .unusable("was replaced or lost records: restore it and restart the registry".into()));
+        }
+        while position < end {
+            self.read(position).await?;
+            position = self.state.lock().await.position;
+        }
+        self.state.lock().await.health = Health::Current;
+        Ok(())
+    }
+
+    /// Catches up without a request, so that no tombstone expires unseen and the end of an outage is noticed.
+    pub async fn follow(&self) {
+        let health = self.state.lock().await.health;
+        if health != Health::Loading
+            && let Err(error) = self.catch_up().await
+        {
+            if health == Health::Current {
+                tracing::warn!("the registry answers from memory and refuses changes: {error}");
+            }
+            self.state.lock().await.health = Health::Behind;
+        }
+    }
+
+    /// Reads from `offset`, which is not above the position, and applies what is new.
+    async fn read(&self, offset: Offset) -> Result<Fetched, TopicError> {
+        let fetched = self.topic.read(offset).await?;
+        let mut state = self.state.lock().await;
+        let position = state.position;
+        for record in fetched.records.iter().filter(|record| record.offset >= position) {
+            if let Err(reason) = state.core.apply(&entry(record), record.timestamp) {
+                tracing::warn!("skipped offset {} of topic {}: {reason}", record.offset, self.topic.name);
+            }
+        }
+        state.position = position.max(fetched.next_offset);
+        Ok(fetched)
+    }
+}
+
+fn entry(record: &Record) -> Entry {
+    Entry { key: record.key.clone().unwrap_or_default(), value: record.value.clone() }
+}

@@ -1,0 +1,165 @@
+//! The cores, driven by the conversations in `tests/`. After every step, the compacted topic must give the same
+//! answer as the whole one.
+//!
+//! A line is `METHOD TARGET [BODY] => EXPECTED`. `EXPECTED` is `!CODE [part of the message]`, or JSON whose
+//! objects list only the fields that matter. `TOPIC KEY [VALUE]` adds a record of another registry, and
+//! `WROTE KEY [VALUE]` expects one. Text between backticks becomes a JSON string.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use milena_types::Timestamp;
+use proptest::prelude::*;
+use serde_json::{Value, json};
+
+use crate::call::{Call, Core, Entry};
+use crate::error::{Code, Result};
+use crate::keys::Keys;
+use crate::schemas::Schemas;
+
+const SCHEMAS: &str = include_str!("../tests/schemas.txt");
+const KEYS: &str = include_str!("../tests/keys.txt");
+const NOW: Timestamp = Timestamp(7);
+
+#[derive(Default)]
+struct World<C> {
+    core: C,
+    log: Vec<Entry>,
+}
+
+impl<C: Core + Default> World<C> {
+    fn send(&mut self, request: &str) -> Result<Value> {
+        let (method, rest) = request.split_once(' ').unwrap_or_default();
+        let (target, body) = rest.split_once(' ').unwrap_or((rest, ""));
+        let body = Bytes::from(body.to_owned());
+        let entry = Entry { key: target.to_owned().into(), value: (!body.is_empty()).then(|| body.clone()) };
+        match method {
+            "WROTE" => return Ok(self.log.contains(&entry).into()),
+            "TOPIC" => return Ok(self.append(entry).into()),
+            _ => {}
+        }
+        let decision =
+            self.core.decide(&Call::new(method.parse().unwrap_or_default(), target, body, NOW)?)?;
+        for record in decision.records {
+            assert!(self.append(record), "a record of {request} is skipped");
+        }
+        Ok(serde_json::from_slice(&decision.reply.unwrap_or_default()).unwrap_or_default())
+    }
+
+    fn append(&mut self, entry: Entry) -> bool {
+        self.log.push(entry.clone());
+        self.core.apply(&entry, NOW).is_ok()
+    }
+
+    fn compacted(&self) -> World<C> {
+        let mut keys = BTreeSet::new();
+        let kept: Vec<_> =
+            self.log.iter().rev().filter(|one| keys.insert(&one.key) && one.value.is_some()).collect();
+        let mut core = C::default();
+        kept.into_iter().rev().for_each(|entry| _ = core.apply(entry, NOW));
+        World { core, log: self.log.clone() }
+    }
+
+    fn send_to_both(&mut self, request: &str) -> Result<Value> {
+        let after_restart = self.compacted().send(request);
+        assert_eq!(self.send(request), after_restart, "{request}");
+        after_restart
+    }
+}
+
+fn steps(text: &str) -> impl Iterator<Item = (String, String)> {
+    text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).map(|line| {
+        let quote =
+            |(index, part): (usize, &str)| if index % 2 == 1 { json!(part).to_string() } else { part.into() };
+        let line: String = line.split('`').enumerate().map(quote).collect();
+        let (request, expected) = line.split_once(" => ").unwrap_or((&line, "true"));
+        (request.to_owned(), expected.to_owned())
+    })
+}
+
+fn contains(found: &Value, expected: &Value) -> bool {
+    match (found, expected) {
+        (Value::Object(_), Value::Object(fields)) => {
+            fields.iter().all(|(name, one)| contains(&found[name], one))
+        }
+        (Value::Array(found), Value::Array(items)) => {
+            found.len() == items.len() && found.iter().zip(items).all(|(found, one)| contains(found, one))
+        }
+        _ => found == expected,
+    }
+}
+
+/// Each paragraph begins with an empty topic.
+fn play<C: Core + Default>(text: &str) {
+    let mut wrong = Vec::new();
+    for paragraph in text.split("\n\n") {
+        let mut world = World::<C>::default();
+        for (request, expected) in steps(paragraph) {
+            let answer = world.send_to_both(&request);
+            let (code, words) = expected.split_once(' ').unwrap_or((&expected, ""));
+            let is_right = match &answer {
+                Ok(found) => serde_json::from_str(&expected).is_ok_and(|expected| contains(found, &expected)),
+                Err(error) => code == format!("!{}", error.code as u16) && error.message.contains(words),
+            };
+            wrong.extend((!is_right).then(|| format!("{request}\n  expected {expected}\n  got {answer:?}")));
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn conversations_about_schemas() {
+    play::<Schemas>(SCHEMAS);
+}
+
+#[test]
+fn conversations_about_keys() {
+    play::<Keys>(KEYS);
+}
+
+#[test]
+fn large_and_deep_input_is_refused() {
+    let mut world = World::<Schemas>::default();
+    for id in 1..=20_000 {
+        let references = json!([{ "name": format!("n{id}"), "subject": "chain", "version": id + 1 }]);
+        let value =
+            json!({ "subject": "chain", "version": id, "id": id, "schema": "{}", "references": references });
+        world.send(&format!(r#"TOPIC {{"keytype":"SCHEMA"}} {value}"#)).unwrap();
+    }
+    let mut refusal = |body: String| world.send(&format!("POST /subjects/s/versions {body}")).unwrap_err();
+    let chained =
+        json!({ "schema": "{}", "references": [{ "name": "n", "subject": "chain", "version": 1 }] });
+    assert!(refusal(chained.to_string()).message.contains("more than 1000 schemas"));
+    assert_eq!(refusal(json!({ "schema": "x".repeat(2 << 20) }).to_string()).code, Code::TooLarge);
+    assert_eq!(refusal(json!({ "schema": "[".repeat(500_000) }).to_string()).code, Code::InvalidSchema);
+    assert_eq!(refusal(r#"{"a":"#.repeat(500_000)).code, Code::BadRequest);
+    assert!(refusal("{\0}\0".to_owned()).message.contains("UTF-16"));
+    assert!(world.send("PUT /config \u{feff}{}\r\n").is_ok());
+}
+
+fn any_request() -> impl Strategy<Value = String> {
+    let all = steps(SCHEMAS).chain(steps(KEYS)).map(|(request, _)| request);
+    let requests: Vec<String> = all.filter(|request| !request.starts_with("TOPIC")).collect();
+    let damage =
+        prop::option::weighted(0.3, (any::<prop::sample::Index>(), "[-:./%*é\"0-9]{0,2}|2147483647"));
+    (prop::sample::select(requests), damage).prop_map(|(mut request, damage)| {
+        if let Some((at, text)) = damage {
+            let at = at.index(request.len());
+            request.replace_range(at..=at, &text);
+        }
+        request
+    })
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(200))]
+
+    #[test]
+    fn damaged_requests_in_any_order_survive_compaction(requests in prop::collection::vec(any_request(), 0..100)) {
+        let (mut schemas, mut keys) = (World::<Schemas>::default(), World::<Keys>::default());
+        for request in &requests {
+            let _ = (schemas.send_to_both(request), keys.send_to_both(request));
+        }
+        schemas.send_to_both("GET /schemas?subjectPrefix=:*:&deleted=true").unwrap();
+    }
+}
