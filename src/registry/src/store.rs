@@ -76,6 +76,8 @@ impl<C: Core> Store<C> {
             match state.core.decide(call) {
                 Ok(decision) if decision.records.is_empty() => return Ok(decision),
                 decision if health == Health::Current => decided = Some((state.position, decision?)),
+                // serialisers probe paths that are not served, and must not stall on that in an outage
+                Err(error) if error.code == Code::NotFound => return Err(error),
                 // clients take "not found" as final, so old state never refuses a request
                 _ => {}
             }
