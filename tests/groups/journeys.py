@@ -10,6 +10,7 @@ coordinates the group is killed too, twice. history.py has the rules. Needs Java
 """
 
 import argparse
+import collections
 import contextlib
 import os
 import signal
@@ -24,9 +25,10 @@ import history
 import servers
 
 PARTITIONS = 6
-RECORDS_A_SECOND = 120
+# kafkajs's member commits each record, and must keep up on a busy machine
+RECORDS_A_SECOND = 30
 # without progress for this long, a group is stuck; a killed member's session ends after 6 s
-PATIENCE_SECONDS = 120
+PATIENCE_SECONDS = 300
 MIXED = "java+librdkafka+milena"
 
 
@@ -83,7 +85,7 @@ class Group:
         self.history, self.last, self.started = history.History(), {}, 0
         self.live = {}  # member: (process, family)
         self.lines = open(self.path("history"), "a+b")  # noqa: SIM115
-        self.lines_read = 0
+        self.lines_read, self.commits = 0, collections.Counter()
         self.waits = []  # seconds until all was well after each change
 
     def path(self, name):
@@ -114,6 +116,7 @@ class Group:
             self.history.add(line)
             who, what, *_ = line.split(" ")
             self.last[who] = what
+            self.commits[who] += what == "committed"
         if self.history.faults:
             raise Fault("; ".join(self.history.faults[:3]))
         for member, (process, _) in self.live.items():
@@ -224,6 +227,9 @@ def kill_coordinator(cluster, admin, group):
     cluster.restart(node)
     group.until("all replicas are in sync", lambda: admin.replicated(len(cluster.ports)))
     group.settle()
+    # a member whose session has ended meanwhile still processes the records that it has
+    before = group.commits.copy()
+    group.until("every member commits", lambda: all(group.commits[member] > before[member] for member in group.live))
     group.note("settled")
 
 

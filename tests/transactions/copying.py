@@ -7,7 +7,7 @@ when it has fenced its predecessors, and after each of these commands on standar
     commit      commits them with the group's offset
     abort       aborts them, and goes back to the group's offset
 
-After an error it prints the error and ends.
+franz-go answers `aborted, ok` to a commit if it has lost its group meanwhile. After an error a copier prints the error and ends.
 """
 
 import os
@@ -57,9 +57,10 @@ class Copy:
             raise Fault(f"{self.name} does not answer in transaction {self.begun}")
         return output.readline().decode().strip()
 
-    def expect_ok(self, what):
-        if (answer := self.answer()) != "ok":
+    def expect_ok(self, what, allowed=("ok",)):
+        if (answer := self.answer()) not in allowed:
             raise Fault(f"{self.name}: {what} in transaction {self.begun}: {answer}")
+        return answer
 
     def begin(self):
         self.begun += 1
@@ -69,8 +70,8 @@ class Copy:
     def end(self, how, meanwhile=lambda: None):
         self.send(how)
         meanwhile()
-        self.expect_ok(how)
-        if how == "commit":
+        allowed = ("ok", "aborted, ok") if self.cluster.kills else ("ok",)
+        if self.expect_ok(how, allowed) == "ok" and how == "commit":
             self.committed.append(self.begun)
 
     def run(self, *ends):

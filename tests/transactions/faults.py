@@ -76,6 +76,9 @@ def killed_cluster(copy):
     copy.cluster.kill(*copy.cluster.nodes.ports)
     copy.cluster.restart(*copy.cluster.nodes.ports)
     copy.end("commit")
+    copy.run("commit", "commit")
+    if copy.committed[-1] != copy.begun:
+        raise Fault(f"{copy.name} cannot commit any more")
 
 
 def main():

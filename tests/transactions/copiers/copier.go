@@ -4,7 +4,6 @@ package main
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"strconv"
@@ -41,7 +40,7 @@ func main() {
 			committed, err := session.End(ctx, command == "commit")
 			check(err)
 			if command == "commit" && !committed {
-				check(errors.New("aborted instead"))
+				fmt.Print("aborted, ")
 			}
 			continue
 		}
