@@ -57,10 +57,9 @@ class Copy:
             raise Fault(f"{self.name} does not answer in transaction {self.begun}")
         return output.readline().decode().strip()
 
-    def expect_ok(self, what, allowed=("ok",)):
-        if (answer := self.answer()) not in allowed:
+    def expect_ok(self, what):
+        if (answer := self.answer()) != "ok":
             raise Fault(f"{self.name}: {what} in transaction {self.begun}: {answer}")
-        return answer
 
     def begin(self):
         self.begun += 1
@@ -70,9 +69,20 @@ class Copy:
     def end(self, how, meanwhile=lambda: None):
         self.send(how)
         meanwhile()
-        allowed = ("ok", "aborted, ok") if self.cluster.kills else ("ok",)
-        if self.expect_ok(how, allowed) == "ok" and how == "commit":
+        answer = self.answer()
+        if self.cluster.kills and answer.startswith("unable to dial"):
+            # franz-go gives up if it looks for its coordinator at a dead broker. Either outcome is right, but only as a whole.
+            self.start()
+            is_done = self.offset() > RECORDS * len(self.committed)
+        elif answer == "ok" or self.cluster.kills and answer == "aborted, ok":
+            is_done = answer == "ok"
+        else:
+            raise Fault(f"{self.name}: {how} in transaction {self.begun}: {answer}")
+        if is_done and how == "commit":
             self.committed.append(self.begun)
+
+    def offset(self):
+        return self.cluster.admin.committed(self.name, f"{self.name}-in")[0]
 
     def run(self, *ends):
         for how in ends:
@@ -89,7 +99,7 @@ class Copy:
         """All transactions end, and the output and the group's offset are those of the committed ones."""
         until(f"the transactions of {self.name} end", lambda: self.cluster.is_stable(self.output))
         self.check_output()
-        offset = self.cluster.admin.committed(self.name, f"{self.name}-in")[0]
+        offset = self.offset()
         if offset != RECORDS * len(self.committed):
             raise Fault(f"{self.name}: the group's offset is {offset} after {len(self.committed)} commits")
         written = sum(map(len, self.cluster.read(self.output, "read_uncommitted")))
