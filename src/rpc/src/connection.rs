@@ -295,7 +295,10 @@ impl Running<'_> {
         let space = if ahead { self.cutter.space_ahead() } else { Some(self.cutter.space()) };
         let Some(mut space) = space else { return false };
         let offered = space.remaining_mut();
-        let Poll::Ready(read) = pin!(self.read.read_buf(&mut space)).poll(cx) else { return false };
+        let Poll::Ready(read) = pin!(self.read.read_buf(&mut space)).poll(cx) else {
+            self.cutter.release();
+            return false;
+        };
         match read {
             Ok(0) => {
                 sometimes!("a peer leaves while its request waits", ahead);

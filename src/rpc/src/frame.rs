@@ -151,6 +151,14 @@ impl FrameCutter {
         Some((&mut self.buffer).limit(spare.min(room)))
     }
 
+    /// Frees an empty buffer while there is nothing to read. It would be most of the memory of a connection that only
+    /// sends heartbeats. A connection with large reads keeps its buffer.
+    pub(crate) fn release(&mut self) {
+        if self.buffer.is_empty() && self.read_size == READ_MIN {
+            self.buffer = BytesMut::new();
+        }
+    }
+
     /// Whether memory was granted for an incomplete frame.
     pub fn holds_memory(&self) -> bool {
         self.permit.is_some()
@@ -326,6 +334,17 @@ mod tests {
         }
         let last = cut_all(&mut cutter, &one, &[4096]).unwrap()[0].as_ptr();
         assert_eq!(first, last, "there is no allocation per frame");
+    }
+
+    #[test]
+    fn a_buffer_is_released_only_between_frames() {
+        let mut cutter = FrameCutter::new(1 << 20, 4096);
+        let stream = stream_of(&[vec![7; 100]]);
+        assert!(cut_all(&mut cutter, &stream[..50], &[4096]).unwrap().is_empty());
+        cutter.release();
+        assert_eq!(cut_all(&mut cutter, &stream[50..], &[4096]).unwrap(), [vec![7; 100]]);
+        cutter.release();
+        assert_eq!(cutter.buffer.capacity(), 0);
     }
 
     #[test]
