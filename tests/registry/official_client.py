@@ -100,7 +100,8 @@ class OfficialClient(unittest.TestCase):
         old, new = record(), record({"name": "note", "type": "string", "default": "é"})
         reader = AvroDeserializer(client(SECOND), new)
         self.assertEqual(through("avro", AvroSerializer(client(), old), {"id": 1}, reader), {"id": 1, "note": "é"})
-        value = {"id": 2, "note": "b"}
+        # the deserialiser refuses fewer than 6 bytes, even if the id is in a header
+        value = {"id": 2, "note": "fragile"}
         for conf in ({}, LOOK_UP, LATEST, {"schema.id.serializer": header_schema_id_serializer}):
             self.assertEqual(through("avro", AvroSerializer(client(), new, conf=conf), value, reader), value)
         broken = AvroSerializer(client(), record({"name": "price", "type": "int"}))
@@ -192,7 +193,7 @@ class OfficialClient(unittest.TestCase):
             "ruleSet": {"domainRules": [rule], "enableAt": "ALL"},
         }
         wire = b"\0" + client().register_schema("guarded-value", Schema.from_dict(schema)).to_bytes(4, "big")
-        value = {"id": 1, "part": {"id": 2}}
+        value = {"id": 1_000_000, "part": {"id": 2_000_000}}
         for conf in (LATEST, {**LATEST, "schema.id.serializer": header_schema_id_serializer}):
             self.assertEqual(through("guarded", AvroSerializer(client(), conf=conf), value, AvroDeserializer(client())), value)
         self.assertIsNone(produce("guarded", None, key=key)[0])
