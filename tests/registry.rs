@@ -17,7 +17,11 @@ fn registry_of(server: &mut Server) -> String {
 }
 
 fn register(address: &str, subject: &str, schema: &str) -> Value {
-    let (mut stream, body) = (TcpStream::connect(address).unwrap(), json!({ "schema": schema }).to_string());
+    post(address, subject, &json!({ "schema": schema }))
+}
+
+fn post(address: &str, subject: &str, body: &Value) -> Value {
+    let (mut stream, body) = (TcpStream::connect(address).unwrap(), body.to_string());
     let head = format!("POST /subjects/{subject}/versions HTTP/1.0\r\nContent-Length: {}", body.len());
     write!(stream, "{head}\r\n\r\n{body}").unwrap();
     let mut response = String::new();
@@ -47,6 +51,8 @@ fn schemas_guard_a_topic_and_survive_kills() {
     assert_eq!(register(&registry, "orders-value", r#""int""#)["id"], 1);
     assert_eq!(register(&registry, "orders-value", r#""string""#)["error_code"], 40901);
     assert_eq!(register(&registry, "orders-value2", r#""long""#)["id"], 2);
+    let deepest = r#"{"items":"#.repeat(199) + "{}" + &"}".repeat(199);
+    assert_eq!(post(&registry, ":.other:deep", &json!({ "schemaType": "JSON", "schema": deepest }))["id"], 1);
 
     let mut create = milena(&["topic", "create", "orders", "-b", &server.address]);
     assert!(create.args(["--set", "confluent.value.schema.validation=true"]).status().unwrap().success());

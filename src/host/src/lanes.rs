@@ -54,10 +54,19 @@ impl Host {
     ///
     /// Fails if the system provides no threads or event queues.
     pub fn new(options: HostOptions) -> io::Result<Host> {
+        Host::start(options, &mut Builder::new_multi_thread())
+    }
+
+    /// Like [`Host::new`], with `bytes` of stack for each thread of the data lane instead of 2 MiB.
+    pub fn with_stack(options: HostOptions, bytes: usize) -> io::Result<Host> {
+        Host::start(options, Builder::new_multi_thread().thread_stack_size(bytes))
+    }
+
+    fn start(options: HostOptions, data: &mut Builder) -> io::Result<Host> {
         panics::abort_on_panic();
         open_files::raise_limit();
         let cores = || std::thread::available_parallelism().map_or(1, usize::from);
-        let data = Builder::new_multi_thread()
+        let data = data
             .worker_threads(options.data_threads.unwrap_or_else(cores).max(1))
             .max_blocking_threads(DATA_BLOCKING_THREADS_MAX)
             .thread_keep_alive(BLOCKING_THREAD_IDLE)

@@ -25,7 +25,11 @@ fn main() -> ExitCode {
 }
 
 fn run(cli: Cli) -> Result<(), Problem> {
-    let host = Host::new(HostOptions::default()).map_err(|error| format!("cannot start: {error}"))?;
+    let host = match cli.command {
+        Command::Registry(_) => Host::with_stack(HostOptions::default(), command::registry::STACK_BYTES),
+        _ => Host::new(HostOptions::default()),
+    };
+    let host = host.map_err(|error| format!("cannot start: {error}"))?;
     let runtime = host.runtime();
     host.block_on(async {
         match cli.command {

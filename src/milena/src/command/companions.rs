@@ -52,7 +52,7 @@ impl Companions {
             if bind().await.is_err() {
                 // the child of a node that was just killed may still be ending
                 runtime.sleep(Duration::from_secs(1)).await;
-                bind().await.map_err(|error| format!("cannot listen on {at} (http.listeners): {error}"))?;
+                bind().await.map_err(|error| format!("http.listeners: {error}"))?;
             }
         }
         let settings = config.settings.iter().filter(|(key, ..)| is_key(key));

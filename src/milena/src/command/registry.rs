@@ -13,6 +13,9 @@ use super::sources::{self, LocalSources};
 use super::{Bootstrap, Problem, companions};
 use crate::output;
 
+/// The deepest valid JSON Schema needs more than the usual 2 MiB in a development build.
+pub const STACK_BYTES: usize = 16 << 20;
+
 /// The options of the registry.
 #[derive(Args)]
 #[command(after_help = "\
@@ -79,7 +82,7 @@ pub async fn run(host: &Host, asked: RunRegistry) -> Result<(), Problem> {
     let mut servers = Vec::new();
     for at in &addresses {
         let server = Server::start(&runtime, at, &http, registry.clone()).await;
-        servers.push(server.map_err(|error| format!("the registry cannot listen on {at}: {error}"))?);
+        servers.push(server.map_err(|error| format!("the registry cannot start: {error}"))?);
     }
     select! {
         loaded = registry.load() => loaded.map_err(|error| format!("the registry cannot start: {error}"))?,
