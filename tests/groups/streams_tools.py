@@ -16,6 +16,8 @@ tools.TOOLS["streams-groups"] = "org.apache.kafka.tools.streams.StreamsGroupComm
 tools.TOOLS["topics"] = "org.apache.kafka.tools.TopicCommand"
 # member and topic ids
 tools.MASKS.append((r"(?<!\S)(?=\S*[a-z])(?=\S*[A-Z])[\w-]{22}(?!\S)", "ID"))
+# peer-kafka sets this in its properties, so every topic shows it
+tools.MASKS.append((r"segment\.bytes=\d+,", ""))
 VIEWS = ("", "--offsets --verbose", "--members", "--members --verbose", "--state", "--state --verbose")
 RESET = "--reset-offsets --group counter"
 

@@ -203,6 +203,15 @@ fn a_task_moves_only_after_its_release_also_across_a_failover() {
 }
 
 #[test]
+fn an_assignment_whose_reply_is_lost_is_sent_again() {
+    let (mut world, a, mut b) = two_members();
+    send(&mut world, Beat { member_epoch: -1, ..a.request() });
+    send(&mut world, b.request());
+    world.fail_over();
+    assert_eq!(b.beat(&mut world), "0_0 0_1 1_0 1_1");
+}
+
+#[test]
 fn an_old_epoch_commits_only_for_tasks_that_the_member_has_kept() {
     let (mut world, mut a, b) = two_members();
     a.beat(&mut world);
