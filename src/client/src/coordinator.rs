@@ -28,13 +28,15 @@ use crate::{Client, ClientError, HostPort};
 
 /// The key type of groups in FindCoordinator.
 const GROUP: i8 = 0;
+/// The key type of transactional ids.
+const TRANSACTION: i8 = 1;
 /// The first version of FindCoordinator with several keys in a request.
 const SEVERAL_KEYS_SINCE: i16 = 4;
 /// The maximum number of remembered coordinators. When there are more, all are forgotten, which only costs
 /// requests.
 const REMEMBERED_MAX: usize = 10_000;
 
-/// The broker that coordinates a group.
+/// The broker that coordinates a group or a transactional id.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Coordinator {
     pub(crate) node: NodeId,
@@ -95,6 +97,17 @@ impl Client {
         Ok(found)
     }
 
+    /// Asks a broker once for the coordinator of a transactional id. The caller remembers the answer.
+    pub(crate) async fn find_transaction_coordinator(&self, id: &str) -> Result<Coordinator, ClientError> {
+        let connection = self.any_connection().await?;
+        let version = connection.versions().pick_up_to::<FindCoordinatorRequest>(SEVERAL_KEYS_SINCE - 1)?;
+        let request =
+            FindCoordinatorRequest { key: Str::copy_from(id), key_type: TRANSACTION, ..Default::default() };
+        let one = connection.call_at(version, &request).await?;
+        let what = format!("finding the coordinator of transactional id {id:?}");
+        answer(what, one.error_code, &one.error_message, one.node_id, &one.host, one.port)
+    }
+
     /// Forgets the coordinator of `group` if `error` suggests that it has moved or failed.
     pub(crate) async fn coordinator_failed(&self, group: &str, error: &ClientError) {
         if has_moved(error) {
@@ -127,7 +140,7 @@ impl Coordinators {
 }
 
 /// Whether the coordinator must be looked up again after `error`.
-fn has_moved(error: &ClientError) -> bool {
+pub(crate) fn has_moved(error: &ClientError) -> bool {
     match error {
         ClientError::Rpc(_) | ClientError::NoBroker { .. } => true,
         error => {
@@ -148,7 +161,8 @@ async fn ask_together(
     };
     let reply = connection.call_at(version, &request).await?;
     let answers = reply.coordinators.iter().map(|one| {
-        let answer = answer(&one.key, one.error_code, &one.error_message, one.node_id, &one.host, one.port);
+        let answer =
+            answer(what(&one.key), one.error_code, &one.error_message, one.node_id, &one.host, one.port);
         (one.key.to_string(), answer)
     });
     Ok(answers.collect())
@@ -168,14 +182,15 @@ async fn ask_separately(
     let mut found = BTreeMap::new();
     for (group, reply) in pending {
         let one = reply.await?;
-        let answer = answer(group, one.error_code, &one.error_message, one.node_id, &one.host, one.port);
+        let answer =
+            answer(what(group), one.error_code, &one.error_message, one.node_id, &one.host, one.port);
         found.insert(group.clone(), answer);
     }
     Ok(found)
 }
 
 fn answer(
-    group: &str,
+    what: String,
     error_code: i16,
     message: &Option<Str>,
     node: i32,
@@ -185,9 +200,9 @@ fn answer(
     if error_code != 0 {
         let code = ErrorCode::from_wire(error_code).unwrap_or(ErrorCode::UnknownServerError);
         let message = message.as_ref().filter(|text| !text.is_empty()).map(|text| text.to_string());
-        return Err(ClientError::Api { what: what(group), code, message });
+        return Err(ClientError::Api { what, code, message });
     }
-    let port = u16::try_from(port).map_err(|_| ClientError::Incomplete(what(group)))?;
+    let port = u16::try_from(port).map_err(|_| ClientError::Incomplete(what))?;
     Ok(Coordinator { node: NodeId(node), address: HostPort { host: host.to_owned(), port } })
 }
 

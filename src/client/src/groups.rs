@@ -69,12 +69,14 @@ macro_rules! named {
     };
 }
 
-/// The text is not the name of a group type or state.
+pub(crate) use named;
+
+/// The text is not the name of a type or state.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("{text:?} is none of {known}")]
 pub struct UnknownName {
-    text: String,
-    known: String,
+    pub(crate) text: String,
+    pub(crate) known: String,
 }
 
 named! {

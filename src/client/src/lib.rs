@@ -31,6 +31,8 @@
 //! # }
 //! ```
 //!
+//! [`TransactionalProducer`] writes to several partitions atomically, and processes records exactly once.
+//!
 //! Errors say whether the same call may succeed later: see [`ClientError::is_retriable`] and
 //! [`ConsumerError::is_retriable`].
 //!
@@ -69,6 +71,7 @@ mod session_reader;
 mod staggered;
 mod streams;
 mod together;
+mod transaction;
 
 pub use admin::{NewTopic, TopicCreated, TopicDeleted};
 pub use client::Client;
@@ -94,6 +97,10 @@ pub use session_reader::{FetchedPart, SessionReader};
 pub use streams::{
     InternalTopic, StreamsAssignment, StreamsGroupDescription, StreamsGroupMember, StreamsMember,
     StreamsMemberConfig, StreamsStatus, StreamsTopology, Subtopology, TaskId, Tasks,
+};
+pub use transaction::{
+    HangingTransaction, ProducerState, Transaction, TransactionConfig, TransactionDescription,
+    TransactionError, TransactionFilter, TransactionListing, TransactionState, TransactionalProducer,
 };
 
 pub use milena_batch::{Compression, Header, Record};

@@ -17,6 +17,7 @@ mod reader;
 mod reconciler;
 mod requests;
 mod stream;
+pub(crate) mod transactional;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

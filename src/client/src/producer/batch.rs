@@ -141,10 +141,15 @@ impl<T> Batch<T> {
 }
 
 /// Encodes a batch.
-pub(super) fn encode(records: &[Payload], stamp: Option<Stamp>, compression: Compression) -> Bytes {
+pub(super) fn encode(
+    records: &[Payload],
+    stamp: Option<Stamp>,
+    compression: Compression,
+    is_transactional: bool,
+) -> Bytes {
     let mut builder = BatchBuilder::new(compression);
     if let Some(stamp) = stamp {
-        builder = builder.producer(stamp.id, stamp.epoch, stamp.base);
+        builder = builder.producer(stamp.id, stamp.epoch, stamp.base).transactional(is_transactional);
     }
     for record in records {
         let (key, value) = (record.key.as_deref(), record.value.as_deref());

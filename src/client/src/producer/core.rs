@@ -103,6 +103,10 @@ pub struct Core<T> {
     buffered: usize,
     flushing: usize,
     has_ended: bool,
+    /// The records belong to a transaction, so only its coordinator may raise the epoch.
+    is_transactional: bool,
+    /// The error of the first record that failed.
+    failure: Option<ProduceError>,
 }
 
 impl<T> Core<T> {
@@ -123,7 +127,25 @@ impl<T> Core<T> {
             buffered: 0,
             flushing: 0,
             has_ended: false,
+            is_transactional: false,
+            failure: None,
         }
+    }
+
+    /// Creates the state for the records of one transaction.
+    pub fn transactional(config: ProducerConfig, identity: Identity) -> Core<T> {
+        Core { identity: IdentityState::Ready(identity), is_transactional: true, ..Core::new(config) }
+    }
+
+    /// Whether all records so far were acknowledged. `None` while some are pending and none has failed.
+    pub fn outcome(&self) -> Option<Result<(), ProduceError>> {
+        self.failure.clone().map(Err).or_else(|| self.is_idle().then_some(Ok(())))
+    }
+
+    /// Fails the queued batches, and does not retry those in flight.
+    pub fn abandon(&mut self) -> Vec<Completion<T>> {
+        self.config.retries = 0;
+        self.fail_queued(&ProduceError::Closed)
     }
 
     /// Whether a record of `bytes` fits into the buffer.
@@ -417,7 +439,7 @@ impl<T> Core<T> {
             }
         }
         sometimes!("a broker lacks sequences that come before a batch");
-        if batch.ambiguous || batch.is_expired() {
+        if batch.ambiguous || batch.is_expired() || self.is_transactional {
             return self.fail(at, batch, error, done);
         }
         partition.gap = true;
@@ -463,6 +485,7 @@ impl<T> Core<T> {
     ) {
         let partition = self.partitions.get_mut(&at).expect("a batch belongs to a partition");
         partition.gap |= batch.stamp.is_some();
+        self.failure.get_or_insert_with(|| error.clone());
         self.release(&batch);
         done.extend(batch.tokens.into_iter().map(|token| (token, Err(error.clone()))));
         self.close_gap(&at);
@@ -476,6 +499,10 @@ impl<T> Core<T> {
 
     /// When `at` has a gap and no unresolved batch, raises the epoch.
     fn close_gap(&mut self, at: &TopicPartition) {
+        if self.is_transactional {
+            // the gap stays: the transaction can only be aborted
+            return;
+        }
         let partition = self.partitions.get_mut(at).expect("the partition had a batch");
         if partition.resolve() == Some(true) {
             sometimes!("an idempotent producer raises its epoch");
@@ -499,7 +526,7 @@ impl<T> Core<T> {
     }
 
     /// Fails all batches that are older than the delivery timeout. Batches in flight stay tracked until their
-    /// request ends.
+    /// request ends. In a transaction, one failure also fails everything that is queued.
     pub fn expire(&mut self, now: Instant) -> Vec<Completion<T>> {
         let timeout = self.config.delivery_timeout;
         let due = |batch: &Batch<T>| now >= batch.created.after(timeout);
@@ -508,6 +535,7 @@ impl<T> Core<T> {
         for (at, partition) in &mut self.partitions {
             for batch in partition.in_flight.values_mut().filter(|batch| due(batch)) {
                 let error = ProduceError::TimedOut { maybe_appended: true, refusal: batch.refusal };
+                self.failure.get_or_insert_with(|| error.clone());
                 done.extend(batch.tokens.drain(..).map(|token| (token, Err(error.clone()))));
             }
             while let Some(at_queue) = partition.queue.iter().position(due) {
@@ -518,6 +546,9 @@ impl<T> Core<T> {
         for (at, batch) in failed {
             let error = ProduceError::TimedOut { maybe_appended: batch.ambiguous, refusal: batch.refusal };
             self.fail(at, batch, error, &mut done);
+        }
+        if self.is_transactional && self.failure.is_some() {
+            done.extend(self.abandon());
         }
         self.forget_idle();
         done

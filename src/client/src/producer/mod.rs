@@ -4,6 +4,7 @@ mod batch;
 mod core;
 mod partition;
 mod sender;
+mod transactional;
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -21,6 +22,8 @@ use crate::partitioner::{Sticky, partition_of_key};
 use crate::{Client, ClientError, ProduceError, ProducerConfig};
 use batch::Payload;
 use core::{Completion, Core};
+pub(crate) use partition::Identity;
+pub(crate) use transactional::InTransaction;
 
 /// A record to send.
 #[derive(Clone, Debug)]
@@ -99,6 +102,7 @@ struct Handle(Arc<Inner>);
 struct Inner {
     client: Client,
     config: ProducerConfig,
+    transaction: Option<InTransaction>,
     core: Shared<Core<Token>>,
     sticky: Shared<BTreeMap<TopicName, Sticky>>,
     status: Shared<Status>,
@@ -124,10 +128,24 @@ impl Drop for Handle {
 impl Producer {
     /// Creates a producer with its own buffer and, if idempotent, its own producer id.
     pub fn new(client: &Client, config: ProducerConfig) -> Producer {
+        Producer::start(client, config, None)
+    }
+
+    /// Creates a producer, which sends the records of one transaction if that is given.
+    pub(crate) fn start(
+        client: &Client,
+        config: ProducerConfig,
+        transaction: Option<InTransaction>,
+    ) -> Producer {
+        let core = match &transaction {
+            Some(transaction) => Core::transactional(config.clone(), transaction.identity),
+            None => Core::new(config.clone()),
+        };
         let runtime = client.runtime.clone();
         let inner = Arc::new(Inner {
             client: client.clone(),
-            core: runtime.shared(Core::new(config.clone())),
+            core: runtime.shared(core),
+            transaction,
             sticky: runtime.shared(BTreeMap::new()),
             status: runtime.shared(Status::default()),
             changed: Notify::new(),

@@ -13,7 +13,7 @@ use super::batch::{Batch, Stamp};
 pub(super) const UNRESOLVED_MAX: usize = 5;
 
 /// A producer id and its epoch.
-pub(super) type Identity = (ProducerId, ProducerEpoch);
+pub(crate) type Identity = (ProducerId, ProducerEpoch);
 
 #[derive(Debug)]
 pub(super) struct Partition<T> {

@@ -184,11 +184,13 @@ async fn send(
     // topics are identified by name up to version 12, later by id
     let named = ready.topic_ids.values().any(|id| id.is_zero());
     let failed = |error: RpcError| (error.to_string(), !error.is_unsent());
-    let version = match connection.versions().pick_up_to::<ProduceRequest>(if named { 12 } else { i16::MAX })
-    {
-        Ok(version) => version,
-        Err(error) => return Err((ready, error.to_string(), false)),
-    };
+    let newest = inner.transaction.as_ref().map_or(i16::MAX, |transaction| transaction.newest_produce);
+    let version =
+        match connection.versions().pick_up_to::<ProduceRequest>(if named { newest.min(12) } else { newest })
+        {
+            Ok(version) => version,
+            Err(error) => return Err((ready, error.to_string(), false)),
+        };
     let request = to_wire(inner, &ready);
     if inner.config.acks == Acks::None {
         return match connection.send(version, &request).await.map_err(failed) {
@@ -215,7 +217,8 @@ async fn send(
 fn to_wire(inner: &Inner, ready: &Ready) -> ProduceRequest {
     let mut topics: BTreeMap<&TopicName, Vec<PartitionProduceData>> = BTreeMap::new();
     for batch in &ready.outgoing.batches {
-        let bytes = encode(&batch.records, batch.stamp, inner.config.compression);
+        let bytes =
+            encode(&batch.records, batch.stamp, inner.config.compression, inner.transaction.is_some());
         let index = batch.partition.partition.get();
         let data = PartitionProduceData { index, records: Some(Records::from(bytes)), ..Default::default() };
         topics.entry(&batch.partition.topic).or_default().push(data);
@@ -227,6 +230,7 @@ fn to_wire(inner: &Inner, ready: &Ready) -> ProduceRequest {
         ..TopicProduceData::default()
     };
     ProduceRequest {
+        transactional_id: inner.transaction.as_ref().map(|transaction| transaction.id.clone()),
         acks: inner.config.acks.to_wire(),
         timeout_ms: i32::try_from(inner.config.request_timeout.as_millis()).unwrap_or(i32::MAX),
         topic_data: topics.into_iter().map(topic).collect(),

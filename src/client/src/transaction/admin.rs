@@ -1,0 +1,169 @@
+//! Lists and describes transactional ids, and fences their producers (KIP-664). Needs Apache Kafka 3.0 or newer.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::str::FromStr;
+use std::time::Duration;
+
+use milena_runtime::BoxFuture;
+use milena_types::{NodeId, PartitionIndex, ProducerEpoch, ProducerId, Timestamp, TopicName, TopicPartition};
+use milena_wire::Str;
+use milena_wire::messages::describe_transactions_request::DescribeTransactionsRequest;
+use milena_wire::messages::list_transactions_request::ListTransactionsRequest;
+
+use super::session::Link;
+use crate::groups::{check, named};
+use crate::{Client, ClientError, UnknownName, together};
+
+named! {
+    /// The state of a transactional id.
+    TransactionState {
+        /// Its producer has not begun a transaction.
+        Empty = "Empty",
+        /// A transaction is open.
+        Ongoing = "Ongoing",
+        /// The transaction is committed, but some partitions lack its marker.
+        PrepareCommit = "PrepareCommit",
+        /// The transaction is aborted, but some partitions lack its marker.
+        PrepareAbort = "PrepareAbort",
+        /// The last transaction was committed.
+        CompleteCommit = "CompleteCommit",
+        /// The last transaction was aborted.
+        CompleteAbort = "CompleteAbort",
+        /// Its producer is being fenced.
+        PrepareEpochFence = "PrepareEpochFence",
+    }
+}
+
+/// Selects transactional ids. The default selects all.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TransactionFilter {
+    /// Only those in these states; empty: in any.
+    pub states: Vec<TransactionState>,
+    /// Only those with these producer ids; empty: with any.
+    pub producer_ids: Vec<ProducerId>,
+    /// Only those whose latest transaction began longer ago. Needs Apache Kafka 3.8 or newer.
+    pub older_than: Option<Duration>,
+    /// Only ids that this regular expression matches as a whole. Needs Apache Kafka 4.1 or newer.
+    pub pattern: Option<String>,
+}
+
+/// A transactional id in a list.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TransactionListing {
+    /// The transactional id.
+    pub id: String,
+    /// Its state.
+    pub state: TransactionState,
+    /// The id of its producer.
+    pub producer_id: ProducerId,
+    /// The broker that coordinates it.
+    pub coordinator: NodeId,
+}
+
+/// A transactional id and its latest transaction.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TransactionDescription {
+    /// The transactional id.
+    pub id: String,
+    /// Its state.
+    pub state: TransactionState,
+    /// The id of its producer.
+    pub producer_id: ProducerId,
+    /// The epoch of its producer.
+    pub producer_epoch: ProducerEpoch,
+    /// The broker that coordinates it.
+    pub coordinator: NodeId,
+    /// How long a transaction may be open.
+    pub timeout: Duration,
+    /// When the transaction began, if there is one.
+    pub started: Option<Timestamp>,
+    /// The partitions of the transaction that have no marker yet.
+    pub partitions: BTreeSet<TopicPartition>,
+}
+
+impl Client {
+    /// Lists the transactional ids of all brokers, sorted.
+    pub async fn list_transactions(
+        &self,
+        filter: &TransactionFilter,
+    ) -> Result<Vec<TransactionListing>, ClientError> {
+        let request = ListTransactionsRequest {
+            state_filters: filter.states.iter().map(|state| Str::from(state.name())).collect(),
+            producer_id_filters: filter.producer_ids.iter().map(|id| id.get()).collect(),
+            duration_filter: filter
+                .older_than
+                .map_or(-1, |age| i64::try_from(age.as_millis()).unwrap_or(i64::MAX)),
+            transactional_id_pattern: filter.pattern.as_deref().map(Str::copy_from),
+            ..Default::default()
+        };
+        let mut retry = self.retry("listing transactions");
+        loop {
+            match self.list_transactions_once(&request).await {
+                Ok(listed) => return Ok(listed),
+                Err(error) => retry.after(error, None).await?,
+            }
+        }
+    }
+
+    async fn list_transactions_once(
+        &self,
+        request: &ListTransactionsRequest,
+    ) -> Result<Vec<TransactionListing>, ClientError> {
+        let (reply, _) = self.ask_metadata(Some(&[]), false).await?;
+        let ask = |node: NodeId| -> BoxFuture<'_, Result<_, ClientError>> {
+            Box::pin(async move { Ok((node, self.connection(node).await?.call(request).await?)) })
+        };
+        let asked = reply.brokers.iter().map(|broker| ask(NodeId(broker.node_id))).collect();
+        // an id that moves in the meantime may be listed twice
+        let mut listed = BTreeMap::new();
+        for answer in together::all(asked).await {
+            let (coordinator, answer) = answer?;
+            check(|| format!("listing the transactions of broker {coordinator}"), answer.error_code, None)?;
+            for one in answer.transaction_states {
+                let (id, producer_id) = (one.transactional_id.to_string(), ProducerId(one.producer_id));
+                let state = TransactionState::from_wire(&one.transaction_state);
+                listed.insert(id.clone(), TransactionListing { id, state, producer_id, coordinator });
+            }
+        }
+        Ok(listed.into_values().collect())
+    }
+
+    /// Describes a transactional id. Fails with `TRANSACTIONAL_ID_NOT_FOUND` if it is unknown or has expired.
+    pub async fn describe_transaction(&self, id: &str) -> Result<TransactionDescription, ClientError> {
+        let request =
+            DescribeTransactionsRequest { transactional_ids: vec![Str::copy_from(id)], ..Default::default() };
+        let mut link = Link::new(self, id);
+        let reply = link.call("describing the transaction", i16::MAX, &request, |reply| {
+            Some(reply.transaction_states.first()?.error_code)
+        });
+        let found = reply.await?.transaction_states.swap_remove(0);
+        let mut partitions = BTreeSet::new();
+        for of in &found.topics {
+            let Ok(topic) = TopicName::new(&of.topic) else { continue };
+            let at = |index: &i32| TopicPartition { topic: topic.clone(), partition: PartitionIndex(*index) };
+            partitions.extend(of.partitions.iter().map(at));
+        }
+        Ok(TransactionDescription {
+            id: id.to_owned(),
+            state: TransactionState::from_wire(&found.transaction_state),
+            producer_id: ProducerId(found.producer_id),
+            producer_epoch: ProducerEpoch(found.producer_epoch),
+            coordinator: link.coordinator.map_or(NodeId::NONE, |coordinator| coordinator.node),
+            timeout: Duration::from_millis(u64::try_from(found.transaction_timeout_ms).unwrap_or_default()),
+            started: (found.transaction_start_time_ms >= 0)
+                .then_some(Timestamp(found.transaction_start_time_ms)),
+            partitions,
+        })
+    }
+
+    /// Fences the producer of a transactional id, and aborts its open transaction in all partitions. Returns when
+    /// that is complete. An unknown id is created.
+    pub async fn fence_producer(&self, id: &str) -> Result<(), ClientError> {
+        // no transaction uses this timeout, and every broker accepts it
+        Link::new(self, id).next_epoch((ProducerId::NONE, ProducerEpoch::NONE), 1).await.map(drop)
+    }
+}
