@@ -3,6 +3,8 @@
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
 
 mod support;
+#[path = "command_line/transactions.rs"]
+mod transactions;
 
 use support::session::Session;
 use support::{ANY_PORT, PATIENCE, Scratch, Server, book, free_port, milena};

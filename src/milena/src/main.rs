@@ -44,6 +44,7 @@ fn run(cli: Cli) -> Result<(), Problem> {
             Command::Cluster(cluster) => command::cluster::run(&host, cluster).await,
             Command::Topic(topic) => command::topic::run(&host, topic).await,
             Command::Group(group) => command::group::run(&runtime, group).await,
+            Command::Txn(txn) => command::txn::run(&runtime, txn).await,
             Command::Produce(produce) => command::produce::run(&runtime, produce).await,
             Command::Consume(consume) => command::consume::run(&host, consume).await,
         }

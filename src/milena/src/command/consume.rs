@@ -50,6 +50,9 @@ pub struct Consume {
     /// Stop at the end of the topic as of now
     #[arg(long, short = 'e')]
     exit: bool,
+    /// Leave out the records of aborted transactions, and read only up to the first open one
+    #[arg(long)]
+    read_committed: bool,
     /// Print each record as a JSON object: partition, offset, timestamp, key, value, headers
     #[arg(long)]
     json: bool,
@@ -58,6 +61,12 @@ pub struct Consume {
     key_separator: Option<String>,
     #[command(flatten)]
     bootstrap: Bootstrap,
+}
+
+impl Consume {
+    fn isolation(&self) -> Isolation {
+        if self.read_committed { Isolation::ReadCommitted } else { Isolation::ReadUncommitted }
+    }
 }
 
 /// The start position.
@@ -99,7 +108,11 @@ async fn run_alone(runtime: &Runtime, consume: Consume, topic: TopicName) -> Res
     let (sender, mut chunks) = mpsc::channel(CHUNKS_MAX);
     for partition in partitions {
         let (reader, end) = begin(&client, &topic, partition, &consume).await?;
-        runtime.spawn(Lane::Data, "consume", read(reader, partition, end, sender.clone()));
+        runtime.spawn(
+            Lane::Data,
+            "consume",
+            read(reader, partition, end, consume.isolation(), sender.clone()),
+        );
     }
     drop(sender);
     let mut left = consume.count.unwrap_or(u64::MAX);
@@ -144,7 +157,7 @@ async fn begin(
     consume: &Consume,
 ) -> Result<(PartitionReader, Option<Offset>), Problem> {
     let find = async |spec| {
-        let found = client.list_offsets(topic, partition, spec, Isolation::ReadUncommitted).await;
+        let found = client.list_offsets(topic, partition, spec, consume.isolation()).await;
         found.map_err(|error| error.to_string())
     };
     let latest = find(OffsetSpec::Latest).await?.offset;
@@ -158,7 +171,8 @@ async fn begin(
                     "{topic}-{partition} starts at offset {earliest}: offset {offset} was deleted"
                 ));
             }
-            if offset > latest {
+            // with read_committed, an offset may exist behind an open transaction
+            if offset > latest && !consume.read_committed {
                 return Err(format!(
                     "{topic}-{partition} ends at offset {latest}: offset {offset} does not exist yet"
                 ));
@@ -178,9 +192,10 @@ async fn read(
     mut reader: PartitionReader,
     partition: PartitionIndex,
     end: Option<Offset>,
+    isolation: Isolation,
     sender: mpsc::Sender<Chunk>,
 ) {
-    let options = FetchOptions { max_wait: Duration::from_millis(500), ..FetchOptions::default() };
+    let options = FetchOptions { max_wait: Duration::from_millis(500), isolation, ..FetchOptions::default() };
     while end.is_none_or(|end| reader.position() < end) {
         let fetched = reader.next(&options).await;
         let failed = fetched.is_err();

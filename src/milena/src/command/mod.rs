@@ -15,6 +15,7 @@ pub mod settings;
 pub mod sources;
 pub mod time;
 pub mod topic;
+pub mod txn;
 
 use std::time::Duration;
 
@@ -55,6 +56,8 @@ pub enum Command {
     Cluster(cluster::Cluster),
     /// List, describe and delete groups; show and reset their offsets
     Group(group::Group),
+    /// List, describe and abort transactions; find hanging ones
+    Txn(txn::Txn),
     /// Send lines from standard input as records
     Produce(produce::Produce),
     /// Print the records of a topic

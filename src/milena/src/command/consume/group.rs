@@ -34,7 +34,14 @@ pub async fn run(host: &Host, consume: &Consume, topic: &TopicName, group: &str)
     let client = consume.bootstrap.client(&runtime);
     let partitions = partitions(&client, topic, None).await?;
     let ends = match consume.exit {
-        true => Some(ends(&client, partitions.into_iter().map(|index| at(topic, index)).collect()).await?),
+        true => Some(
+            ends(
+                &client,
+                partitions.into_iter().map(|index| at(topic, index)).collect(),
+                consume.isolation(),
+            )
+            .await?,
+        ),
         false => None,
     };
     let protocol = match consume.group_protocol {
@@ -91,8 +98,9 @@ fn at(topic: &TopicName, partition: PartitionIndex) -> TopicPartition {
 async fn ends(
     client: &Client,
     partitions: BTreeSet<TopicPartition>,
+    isolation: Isolation,
 ) -> Result<BTreeMap<TopicPartition, Offset>, Problem> {
-    let found = client.partition_offsets(&partitions, OffsetSpec::Latest, Isolation::ReadUncommitted).await;
+    let found = client.partition_offsets(&partitions, OffsetSpec::Latest, isolation).await;
     let ends = found.and_then(|found| found.into_iter().map(|(at, end)| Ok((at, end?.offset))).collect());
     ends.map_err(|error| error.to_string())
 }
@@ -116,6 +124,7 @@ fn config(consume: &Consume, group: &str, now: Timestamp) -> Result<ConsumerConf
         // a batch is committed as a whole
         config.max_batch_records = 1;
     }
+    config.isolation = consume.isolation();
     Ok(config)
 }
 

@@ -4,7 +4,7 @@ mod lag;
 mod offsets_file;
 mod plan;
 mod reset;
-mod scope;
+pub(super) mod scope;
 mod streams;
 
 use std::collections::BTreeMap;
