@@ -26,6 +26,7 @@ use crate::oracle::{Counted, Judge, Observation};
 use crate::plan::Plan;
 use crate::workload::{
     COMPACTED, GROUPS, GROUPS_TOPIC, Payload, PlanPartition, UNUSED_TOPICS, log_end, report_stopped_epochs,
+    transaction,
 };
 use crate::world::World;
 
@@ -728,6 +729,7 @@ impl Cluster {
         for topic in snapshot.image.topics() {
             let number = match topic.name.as_str() {
                 GROUPS_TOPIC => Some(GROUPS),
+                transaction::STATE_TOPIC => Some(transaction::STATE),
                 name => name.strip_prefix('t').and_then(|number| number.parse().ok()),
             };
             let is_new = |number: &u16| *number >= UNUSED_TOPICS && *number != COMPACTED.topic;

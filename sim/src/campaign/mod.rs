@@ -17,6 +17,7 @@ mod recovery_points;
 mod report;
 mod settings;
 mod tally;
+mod transactions;
 mod verdict;
 mod worker;
 

@@ -10,6 +10,7 @@ use milena_types::{ErrorCode, Offset, TopicPartition};
 
 use super::groups::check_groups;
 use super::lag_limit::LagLimit;
+use super::transactions::{check_transactions, transactions_end};
 use super::{Cluster, Members, Progress, RunContext};
 use crate::fault::{Damage, DataLoss, Fault};
 use crate::oracle::core::{Broken, core, must_take_records};
@@ -261,6 +262,7 @@ async fn check_all(context: &RunContext, plan: &Plan) -> Result<(), String> {
     if !plan.faults.iter().any(Fault::needs_restart) {
         demand_records(context, plan, 0, plan.partitions().collect()).await?;
     }
+    transactions_end(context, plan).await?;
     match plan.last {
         Last::Nothing => {}
         Last::Stop => {
@@ -277,6 +279,7 @@ async fn check_all(context: &RunContext, plan: &Plan) -> Result<(), String> {
     let ends = read_everything(context, plan).await?;
     consumers_reach_end(context, plan, &ends).await?;
     check_groups(context, plan, &ends).await?;
+    check_transactions(context, plan).await?;
     read_compacted(context, plan).await?;
     read_reborn(context).await?;
     progress.end_readers();
@@ -318,7 +321,12 @@ async fn elect_uncleanly(context: &RunContext, plan: &Plan) -> Result<(), String
 /// of the ISR. An operator reads that in the leader's log, stops this node, elects another leader and starts the
 /// node again.
 async fn replace_corrupted_leaders(context: &RunContext, plan: &Plan) -> Result<(), String> {
-    for tp in plan.partitions().chain(plan.group_partitions()).filter(|_| plan.nodes > 1) {
+    for tp in plan
+        .partitions()
+        .chain(plan.group_partitions())
+        .chain(plan.transaction_partitions())
+        .filter(|_| plan.nodes > 1)
+    {
         for (node, member) in (0..).zip(context.cluster.members()) {
             let since = context.cluster.world.now();
             while member.blocks_isr(tp).await {
@@ -426,7 +434,7 @@ async fn read_everything(context: &RunContext, plan: &Plan) -> Result<Vec<(PlanP
 }
 
 /// The result of `read`, for at most [`TIMEOUT`]. `again`: retry after errors.
-async fn in_time<T>(
+pub(super) async fn in_time<T>(
     again: bool,
     runtime: &Runtime,
     what: &str,

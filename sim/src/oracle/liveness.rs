@@ -11,7 +11,7 @@ use crate::plan::{PROBES, Plan};
 pub(super) const RULE: Rule = Rule {
     id: "liveness",
     promise: "Once all faults are repaired, everything makes progress within a time limit",
-    guarantees: &["C12", "L8", "D3", "G10"],
+    guarantees: &["C12", "L8", "D3", "G10", "X7"],
     observes: &["Stuck", "Failed"],
     holds: WITHIN_PROMISES,
 };

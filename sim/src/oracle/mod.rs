@@ -2,8 +2,10 @@
 //! promise with them. An oracle is one file with its rule, its state and a test history that breaks the rule.
 //! Oracles use nothing but observations.
 
+mod aborted_read;
 mod above_high_watermark;
 mod acknowledged_lost;
+mod all_or_nothing;
 mod altered;
 mod anomalies;
 pub mod anomaly;
@@ -15,6 +17,7 @@ mod coordinator_state;
 pub mod core;
 mod cut_in_silence;
 mod effects_dropped;
+mod exactly_once;
 mod fsync_before_ack;
 mod group_observation;
 pub mod guarantees;
@@ -50,8 +53,10 @@ mod reply_order;
 mod rest_served;
 mod retained;
 mod rule;
+mod stable_offset;
 pub mod table;
 mod topic_lost;
+mod transaction_observation;
 mod trimmed;
 mod witness_overclaims;
 
@@ -63,6 +68,7 @@ pub use observation::{
 };
 pub use reconciliation::{DescribedMember, OfHeartbeats};
 pub use rule::{ALWAYS, Rule, UNLESS_CORRUPTED, UNLESS_DISKS_LOST, WITHIN_PROMISES};
+pub use transaction_observation::{CommittedRead, OfTransaction};
 
 use crate::plan::Plan;
 
@@ -132,6 +138,10 @@ oracles! {
     one_controller,
     metadata_agrees,
     metadata_sound,
+    aborted_read,
+    all_or_nothing,
+    exactly_once,
+    stable_offset,
     one_owner,
     reconciliation,
     member_polls,

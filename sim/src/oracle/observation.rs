@@ -7,7 +7,7 @@ use std::time::Duration;
 use milena_log::epochs::EpochStart;
 use milena_types::{ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp, TopicId};
 
-use super::{MemberId, OfGroup, OfMember, OfRegister};
+use super::{MemberId, OfGroup, OfMember, OfRegister, OfTransaction};
 use crate::trace::{digest_of, mix};
 use crate::workload::{COMPACTED, Payload, PlanPartition, RecordId};
 
@@ -314,6 +314,8 @@ pub enum Observation {
         /// The event.
         what: OfRegister,
     },
+    /// An event of transactions.
+    Transaction(OfTransaction),
     /// A fetch was rejected because its offset is out of range.
     OutOfRange {
         /// The partition.
@@ -554,6 +556,7 @@ impl fmt::Display for Observation {
             Self::Member { what, .. } => write!(f, "{what}"),
             Self::Group { group, what } => write!(f, "{what} of group {group}"),
             Self::Register { group, what } => write!(f, "{what} of group r{group}"),
+            Self::Transaction(what) => write!(f, "{what}"),
             Self::OutOfRange { tp, from } => write!(f, "out of range {tp}@{from}"),
             Self::Damaged { tp, from, reason } => write!(f, "damaged {tp}@{from}: {reason}"),
             Self::EffectsDropped { count } => write!(f, "{count} effects under way were dropped"),
@@ -642,6 +645,7 @@ impl Observation {
             Observation::Member { .. } => "Member",
             Observation::Group { .. } => "Group",
             Observation::Register { .. } => "Register",
+            Observation::Transaction(_) => "Transaction",
             Observation::OutOfRange { .. } => "OutOfRange",
             Observation::Damaged { .. } => "Damaged",
             Observation::Latest { .. } => "Latest",

@@ -3,6 +3,7 @@
 
 use super::groups::with_groups;
 use super::spread::spread;
+use super::transactions::with_transactions;
 use super::{Args, Codec, Last, Made, Mode, Plan, Producer, Reader, ReaderKind, Topic};
 use crate::entropy::{Ratio, Salt, Stream};
 use crate::fault::{Chance, FAMILIES, Fault, FaultSchedule, replaced_disk, rot_vouched};
@@ -27,19 +28,19 @@ const DENSITIES: &[Ratio] = &[Ratio::new(1, 6), Ratio::new(1, 3), Ratio::new(1, 
 
 /// The plan of `seed` with one node.
 pub fn draw(seed: u64) -> Plan {
-    with_groups(draw_of(seed, 1, None))
+    with_transactions(with_groups(draw_of(seed, 1, None)))
 }
 
 /// The plan of `seed` with this number of nodes.
 pub fn draw_nodes(seed: u64, nodes: u16) -> Plan {
-    if nodes == 1 { draw(seed) } else { with_groups(spread(draw_of(seed, nodes, None))) }
+    if nodes == 1 { draw(seed) } else { with_transactions(with_groups(spread(draw_of(seed, nodes, None)))) }
 }
 
 /// The plan of `seed` with faults of `families` only, all of which it has. The last restart is also limited to
 /// them, and no `buggify!` site fires. It shows what these families find alone.
 pub fn draw_with(seed: u64, nodes: u16, families: &[String]) -> Plan {
     let plan = draw_of(seed, nodes, Some(families));
-    let plan = with_groups(if nodes == 1 { plan } else { spread(plan) });
+    let plan = with_transactions(with_groups(if nodes == 1 { plan } else { spread(plan) }));
     let is_one = |name: &str| families.iter().any(|family| family == name);
     let last = match plan.last {
         Last::Kill if !is_one("kill") => Last::Nothing,

@@ -222,7 +222,7 @@ mod tests {
         for seed in 0..300 {
             let plan = draw_nodes(seed, if seed % 2 == 0 { 1 } else { 3 });
             let has_settings = plan.properties(0, 0).contains("offsets.topic.");
-            assert_eq!(has_settings, plan.has_groups(), "seed {seed}");
+            assert_eq!(has_settings, plan.has_groups() || plan.has_transactions(), "seed {seed}");
             assert_eq!(plan.group_partitions().count() > 0, plan.has_groups());
             with += u32::from(plan.has_groups());
             expiring += u32::from(plan.offsets_expire());

@@ -12,6 +12,7 @@ mod groups;
 mod saved;
 mod spread;
 mod text;
+mod transactions;
 
 use std::fmt;
 use std::str::FromStr;
@@ -26,7 +27,7 @@ pub(crate) use groups::EXPIRY_JUMP_MS;
 pub use saved::{Broke, SavedPlan};
 
 use crate::fault::{Fault, long_outage};
-use crate::workload::{ALTERED, Act, COMPACTED, GROUPS, GROUPS_TOPIC, PlanPartition, reborn};
+use crate::workload::{ALTERED, Act, COMPACTED, GROUPS, GROUPS_TOPIC, PlanPartition, reborn, transaction};
 
 /// The name of the first node, which is the only one in most plans.
 pub const NODE: &str = "n1";
@@ -326,7 +327,11 @@ impl Plan {
 
     /// The name of topic `index`.
     pub fn topic_name(index: u16) -> String {
-        if index == GROUPS { GROUPS_TOPIC.to_owned() } else { format!("t{index}") }
+        match index {
+            GROUPS => GROUPS_TOPIC.to_owned(),
+            transaction::STATE => transaction::STATE_TOPIC.to_owned(),
+            _ => format!("t{index}"),
+        }
     }
 
     /// The number of the producer that sends new records in `round`, below [`PROBES`].
@@ -371,6 +376,8 @@ impl Plan {
         dir == COMPACTED.to_string()
             || dir.strip_suffix("-0") == Some(ALTERED)
             || dir.starts_with(GROUPS_TOPIC)
+            || dir.starts_with(transaction::STATE_TOPIC)
+            || dir == transaction::KEYED.to_string()
             || self.acts.iter().filter_map(reborn).any(is_cleaned)
     }
 
@@ -415,6 +422,6 @@ impl Plan {
         for (key, value) in knobs.into_iter().flat_map(Args::iter) {
             text.push_str(&format!("{key}={value}\n"));
         }
-        text + &self.group_properties(knobs)
+        self.with_transaction_properties(text + &self.group_properties(knobs))
     }
 }

@@ -9,6 +9,7 @@ mod payload;
 mod produce;
 mod read;
 mod topics;
+pub(crate) mod transaction;
 
 use std::fmt;
 use std::time::Duration;

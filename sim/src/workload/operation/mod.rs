@@ -20,7 +20,11 @@ mod pipeline;
 mod raw;
 mod reassign;
 mod recreate_topic;
+mod resend;
 mod search_by_time;
+mod transaction_requests;
+mod transactional_producer;
+mod transactions;
 mod voters;
 
 pub(crate) use alter_configs::{ALTERED, show_configs};
@@ -84,7 +88,11 @@ operations! {
     pipeline,
     reassign,
     recreate_topic,
+    resend,
     search_by_time,
+    transaction_requests,
+    transactional_producer,
+    transactions,
     voters,
 }
 

@@ -1,0 +1,199 @@
+//! The final checks of transactions: those of crashed producers end in time, one that waits for a partition holds up no
+//! other, all input is processed, and everything is read back.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use milena_client::{
+    ClientError, Isolation, OffsetSpec, ProducerRecord, TransactionError, TransactionFilter,
+    TransactionState, TransactionalProducer,
+};
+use milena_types::{Offset, TopicPartition};
+
+use super::RunContext;
+use super::phases::{TIMEOUT, in_time, last_client, until};
+use crate::oracle::{CommittedRead, OfTransaction};
+use crate::plan::Plan;
+use crate::workload::transaction::application::{Application, GROUP, config, machines};
+use crate::workload::transaction::{AGAIN, Actor, INPUT, OUTPUT, PARTITIONS, SETUP, named};
+use crate::workload::{PlanPartition, VOTERS};
+
+/// How much longer than its timeout a transaction may stay open in a healthy cluster. It is well below the 30 s after
+/// which brokers give up a request.
+const GRACE: Duration = Duration::from_secs(10);
+/// The timeout of the transactions of these checks.
+const OWN_TIMEOUT: Duration = Duration::from_secs(5);
+/// A partition that needs all its replicas.
+const STUCK: PlanPartition = PlanPartition { topic: 4_003, partition: 0 };
+/// Two transactional ids with the same hash, and so with the same coordinator.
+const NEIGHBORS: [&str; 2] = ["Aa", "BB"];
+
+/// What is not yet as it must be.
+type Lack = Result<Option<String>, ClientError>;
+
+/// Kills all applications, and requires that their transactions end. This comes before the last restart of the nodes,
+/// which would hide a coordinator that has stopped working.
+pub(super) async fn transactions_end(context: &RunContext, plan: &Plan) -> Result<(), String> {
+    if !plan.has_transactions() {
+        return Ok(());
+    }
+    let actor = &Actor::new(context, &last_client(context).0);
+    machines(context).for_each(|machine| machine.kill());
+    wait(actor, TIMEOUT, || out_of_sync(actor)).await?;
+    let timeouts =
+        plan.acts.iter().filter_map(|act| act.args.get("timeout_ms").ok()).map(Duration::from_millis);
+    wait(actor, timeouts.fold(OWN_TIMEOUT, Duration::max) + GRACE, || open(actor)).await
+}
+
+/// Processes the rest of the input, and reads everything.
+pub(super) async fn check_transactions(context: &RunContext, plan: &Plan) -> Result<(), String> {
+    let Some(setup) = plan.acts.iter().find(|act| act.kind == SETUP) else { return Ok(()) };
+    let actor = &Actor::new(context, &last_client(context).0);
+    transactions_end(context, plan).await?;
+    let can_spare_a_node =
+        plan.nodes == 3 && plan.acts.iter().all(|act| act.kind != VOTERS) && !plan.repairs_corruption();
+    if can_spare_a_node && setup.args.get("stuck").unwrap_or(0) > 0 {
+        stuck_partition(actor).await?;
+        transactions_end(context, plan).await?;
+    }
+    let what = "the records of transactions";
+    let input = in_time(true, &actor.runtime, what, async || read_all(actor, &INPUT).await).await?;
+    Application { config: config("last", OWN_TIMEOUT), processes: true, pause_us: 0 }.boot(context);
+    wait(actor, TIMEOUT, || unprocessed(actor, &input)).await?;
+    transactions_end(context, plan).await?;
+    let asked = context.judge.tick();
+    let reads = in_time(true, &actor.runtime, what, async || read_all(actor, &PARTITIONS).await).await?;
+    actor.report(OfTransaction::End { asked, reads });
+    actor.did("transactions: read everything");
+    Ok(())
+}
+
+/// Waits until nothing lacks, for at most `limit`.
+async fn wait<F: Future<Output = Lack>>(
+    actor: &Actor,
+    limit: Duration,
+    lack: impl Fn() -> F,
+) -> Result<(), String> {
+    let world = &actor.context.cluster.world;
+    let deadline = world.now() + limit;
+    while let Some(what) = lack().await.unwrap_or_else(|error| Some(error.to_string())) {
+        if world.now() >= deadline {
+            return Err(format!("{what}, {limit:?} after all faults were repaired"));
+        }
+        world.sleep(AGAIN * 2).await;
+    }
+    Ok(())
+}
+
+/// The partitions of transactions that exist, and whether all replicas of each are in sync.
+async fn existing(actor: &Actor) -> Result<Vec<(PlanPartition, bool)>, ClientError> {
+    let cluster = actor.client.list_topics().await?;
+    let find = |tp: PlanPartition| {
+        let found = cluster.topics.get(&tp.topic())?.partitions.get(&tp.index())?;
+        Some((tp, found.leader.get() >= 0 && found.isr.len() == found.replicas.len()))
+    };
+    Ok(actor.context.cluster.plan().transaction_partitions().chain([STUCK]).filter_map(find).collect())
+}
+
+async fn out_of_sync(actor: &Actor) -> Lack {
+    let behind = existing(actor).await?.into_iter().find(|(_, is_in_sync)| !is_in_sync);
+    Ok(behind.map(|(tp, _)| format!("not all replicas of {tp} are in sync")))
+}
+
+/// A transaction that is open, according to its coordinator or a partition.
+async fn open(actor: &Actor) -> Lack {
+    let mut filter = TransactionFilter::default();
+    filter.states =
+        vec![TransactionState::Ongoing, TransactionState::PrepareCommit, TransactionState::PrepareAbort];
+    if let Some(open) = actor.client.list_transactions(&filter).await?.first() {
+        return Ok(Some(format!("the transaction of {} is in state {}", open.id, open.state)));
+    }
+    unstable(actor, existing(actor).await?.into_iter().map(|(tp, _)| named(tp)).collect()).await
+}
+
+/// A partition whose last stable offset is below its high watermark.
+async fn unstable(actor: &Actor, partitions: BTreeSet<TopicPartition>) -> Lack {
+    let ends =
+        actor.client.partition_offsets(&partitions, OffsetSpec::Latest, Isolation::ReadUncommitted).await?;
+    let stable =
+        actor.client.partition_offsets(&partitions, OffsetSpec::Latest, Isolation::ReadCommitted).await?;
+    for ((at, end), stable) in ends.into_iter().zip(stable.into_values()) {
+        let (end, stable) = (end?.offset, stable?.offset);
+        if stable < end {
+            return Ok(Some(format!(
+                "the last stable offset of {at} is {stable}, below its high watermark {end}"
+            )));
+        }
+    }
+    Ok(None)
+}
+
+/// A record of `input` whose offset the group has not committed.
+async fn unprocessed(actor: &Actor, input: &[CommittedRead]) -> Lack {
+    let committed =
+        actor.client.committed_offsets(&[GROUP]).await?.remove(GROUP).transpose()?.unwrap_or_default();
+    let mut last = input.iter().filter_map(|read| Some((read.tp, read.records.last()?.0)));
+    let left = last.find(|(tp, offset)| committed.get(&named(*tp)).is_none_or(|next| next.offset <= *offset));
+    Ok(left.map(|(tp, offset)| format!("the record at {tp}@{offset} is not processed")))
+}
+
+async fn read_all(actor: &Actor, partitions: &[PlanPartition]) -> Result<Vec<CommittedRead>, ClientError> {
+    let mut reads = Vec::new();
+    for tp in partitions {
+        let end = actor
+            .client
+            .list_offsets(&tp.topic(), tp.index(), OffsetSpec::Latest, Isolation::ReadCommitted)
+            .await?;
+        let mut position = Offset::ZERO;
+        while position < end.offset {
+            let read = actor.read(*tp, position, 100_000).await?;
+            if read.next == position {
+                // a follower learns the high watermark later
+                actor.runtime.sleep(AGAIN).await;
+            }
+            position = read.next;
+            reads.push(read);
+        }
+    }
+    Ok(reads)
+}
+
+/// Two transactions of one coordinator time out while a node is down. The marker of the first cannot be written, and the
+/// second must end all the same.
+async fn stuck_partition(actor: &Actor) -> Result<(), String> {
+    let (context, cluster) = (&actor.context, &actor.context.cluster);
+    let configs = [("min.insync.replicas", "3".to_owned())];
+    let created = actor.runtime.timeout(TIMEOUT, actor.create(STUCK, &configs)).await;
+    created.map_err(|_| format!("the topic of {STUCK} cannot be created"))?;
+    for (id, tp) in NEIGHBORS.into_iter().zip([STUCK, OUTPUT]) {
+        let left = || async move { Ok(leave_open(actor, id, tp).await.err().map(|error| error.to_string())) };
+        wait(actor, TIMEOUT, left).await?;
+    }
+    let node = cluster.members().nth(actor.runtime.random_below(3) as usize).expect("there are three nodes");
+    node.kill(TIMEOUT * 2);
+    let ended = wait(actor, TIMEOUT, || unstable(actor, [named(OUTPUT)].into())).await;
+    ended.map_err(|what| format!("while another transaction waits for a partition, {what}"))?;
+    let first = actor.client.describe_transaction(NEIGHBORS[0]).await;
+    if first.is_ok_and(|first| first.state == TransactionState::PrepareAbort) {
+        actor.did("transactions: ended beside a stuck one");
+    }
+    node.end_downtime();
+    until(context, "a node that was killed does not serve", || cluster.serves()).await
+}
+
+/// Writes a record in a transaction, on a machine that then crashes.
+async fn leave_open(actor: &Actor, id: &'static str, tp: PlanPartition) -> Result<(), TransactionError> {
+    let machine = actor.context.cluster.world.node("crashing");
+    machine.boot_idle();
+    let own = Actor::on(&actor.context, &machine.runtime().expect("it was booted"), machine.clone());
+    let written = async {
+        let mut producer = TransactionalProducer::init(&own.client, config(id, OWN_TIMEOUT)).await?;
+        let mut transaction = producer.begin().await?;
+        transaction.send(ProducerRecord::new(tp.topic(), "aborted").partition(tp.index())).await?.await?;
+        Ok(())
+    };
+    // the task that would abort the dropped transaction has not run yet
+    let written = written.await;
+    machine.kill();
+    written
+}

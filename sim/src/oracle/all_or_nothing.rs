@@ -1,0 +1,115 @@
+//! If the commit of a transaction was acknowledged, or one of its records was read, then all its records are there at the
+//! end, and no earlier read skipped one of them (X1). Compaction may remove all but the last committed record of a key.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::CommittedRead;
+use super::{Observation, OfTransaction, Oracle, Rule, WITHIN_PROMISES};
+use crate::plan::Plan;
+use crate::workload::PlanPartition;
+
+/// Its description.
+pub(super) const RULE: Rule = Rule {
+    id: "all-or-nothing",
+    promise: "All records of a committed transaction are read",
+    guarantees: &["X1", "X4", "L16"],
+    observes: &["Transaction"],
+    holds: WITHIN_PROMISES,
+};
+
+/// Creates it for a run of a plan.
+pub(super) fn watch(_: &Plan) -> Box<dyn Oracle> {
+    Box::new(AllOrNothing::default())
+}
+
+#[derive(Default)]
+struct AllOrNothing {
+    /// The transaction, partition and key of each record.
+    sent: BTreeMap<u64, (u64, PlanPartition, Option<u64>)>,
+    /// Since when each transaction is known to be committed.
+    committed: BTreeMap<u64, u64>,
+    reads: Vec<CommittedRead>,
+}
+
+impl AllOrNothing {
+    fn check_end(&self, end: &OfTransaction, asked: u64) -> Result<(), String> {
+        let found: BTreeSet<u64> = end.records().map(|(.., record)| record).collect();
+        let shown: BTreeSet<u64> = found.iter().filter_map(|record| Some(self.sent.get(record)?.0)).collect();
+        let mut later_keys = BTreeSet::new();
+        for (record, (transaction, tp, key)) in self.sent.iter().rev() {
+            let is_committed = shown.contains(transaction)
+                || self.committed.get(transaction).is_some_and(|since| *since <= asked);
+            if is_committed && key.is_none_or(|key| later_keys.insert(key)) && !found.contains(record) {
+                return Err(format!(
+                    "transaction {transaction} is committed, but {tp} lacks its record #{record}"
+                ));
+            }
+        }
+        let places: BTreeMap<_, u64> =
+            end.records().map(|(tp, offset, record)| ((tp, offset), record)).collect();
+        for CommittedRead { tp, from, next, records, .. } in &self.reads {
+            let mut due = places.range((*tp, *from)..(*tp, *next));
+            if let Some(((_, offset), record)) =
+                due.find(|((_, offset), record)| !records.contains(&(*offset, **record)))
+            {
+                return Err(format!(
+                    "a read of {tp} from {from} skipped the committed record #{record} at {offset}"
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Oracle for AllOrNothing {
+    fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String> {
+        let Observation::Transaction(event) = seen else { return Ok(()) };
+        match event {
+            OfTransaction::Sent { transaction, record, tp, key, .. } => {
+                self.sent.insert(*record, (*transaction, *tp, *key));
+            }
+            OfTransaction::Committed(transaction) => {
+                self.committed.entry(*transaction).or_insert(tick);
+            }
+            OfTransaction::Read(read) => {
+                for (transaction, ..) in read.records.iter().filter_map(|(_, record)| self.sent.get(record)) {
+                    self.committed.entry(*transaction).or_insert(tick);
+                }
+                self.reads.push(read.clone());
+            }
+            OfTransaction::End { asked, .. } => return self.check_end(event, *asked),
+            _ => {}
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::transaction_observation::history::*;
+    use super::*;
+
+    #[test]
+    fn torn_lost_and_skipped_transactions_are_reported() {
+        let after =
+            |rest: &[OfTransaction]| fires([&[sent(1, 10), sent(1, 11), Committing(1)], rest].concat());
+        assert!(after(&[end(&[])]).is_empty() && after(&[end(&[10, 11])]).is_empty());
+        assert_eq!(after(&[end(&[10])]), [RULE.id]);
+        assert_eq!(after(&[OfTransaction::Committed(1), end(&[])]), [RULE.id]);
+        assert_eq!(after(&[read(&[10]), end(&[10, 11])]), [RULE.id]);
+    }
+
+    #[test]
+    fn only_a_committed_record_replaces_another_one_with_its_key() {
+        let keyed = |transaction, record| OfTransaction::Sent {
+            transaction,
+            record,
+            tp: TP,
+            key: Some(7),
+            source: None,
+        };
+        let before = [keyed(1, 10), Committing(1), OfTransaction::Committed(1), keyed(2, 11), Committing(2)];
+        assert!(fires([&before[..], &[end(&[11])]].concat()).is_empty());
+        assert_eq!(fires([&before[..], &[end(&[])]].concat()), [RULE.id]);
+    }
+}

@@ -1,0 +1,109 @@
+//! The transactions of a seed: the lives of their producers, and the settings of coordinators. All of it has one random
+//! stream and is added to a complete plan, so that other seeds stay as they are.
+
+use super::{Args, Plan};
+use crate::entropy::{Ratio, Salt, Stream};
+use crate::workload::transaction::{PARTITIONS, PRODUCER, REQUESTS, RESEND, SETUP, STATE};
+use crate::workload::{Act, GROUPS, PlanPartition, Work};
+
+/// How many of the seeds without consumer groups have transactions. With both, a run would take too long.
+const TRANSACTIONS: Ratio = Ratio::new(1, 4);
+/// The most processes with one transactional id.
+const LIVES_MAX: u64 = 4;
+/// The number of partitions of each coordinator's topic. Kafka's 50 take long to simulate.
+const STATE_PARTITIONS: u16 = 2;
+
+impl Plan {
+    /// Whether the topics for transactions are created, and checked at the end.
+    pub(crate) fn has_transactions(&self) -> bool {
+        self.acts.iter().any(|act| act.kind == SETUP)
+    }
+
+    /// The partitions that transactions need, with those of coordinators.
+    pub(crate) fn transaction_partitions(&self) -> impl Iterator<Item = PlanPartition> + use<> {
+        let of = |topic| (0..STATE_PARTITIONS).map(move |partition| PlanPartition { topic, partition });
+        let all = PARTITIONS.into_iter().chain(of(STATE)).chain(of(GROUPS));
+        self.has_transactions().then_some(all).into_iter().flatten()
+    }
+
+    /// Adds the properties that transactions need, unless `text` has them.
+    pub(super) fn with_transaction_properties(&self, mut text: String) -> String {
+        let needed = [
+            ("transaction.state.log.num.partitions", STATE_PARTITIONS),
+            ("transaction.state.log.replication.factor", self.replicas()),
+            ("transaction.state.log.min.isr", self.min_insync_replicas()),
+            ("offsets.topic.num.partitions", STATE_PARTITIONS),
+            ("offsets.topic.replication.factor", self.replicas()),
+            ("group.min.session.timeout.ms", 100),
+            ("group.initial.rebalance.delay.ms", 0),
+        ];
+        for (key, value) in needed.into_iter().filter(|_| self.has_transactions()) {
+            if !text.contains(&format!("\n{key}=")) {
+                text.push_str(&format!("{key}={value}\n"));
+            }
+        }
+        text
+    }
+}
+
+/// Adds the transactions of the plan's seed, if it has some.
+pub(super) fn with_transactions(mut plan: Plan) -> Plan {
+    let random = &mut Stream::new(plan.seed, Salt::Workload, "transactions");
+    if plan.has_groups() || !random.chance(TRANSACTIONS) {
+        return plan;
+    }
+    let duration_us = plan.safety_ms * 1_000;
+    let work = &mut Work { random, duration_us, clients: plan.clients, intensity: 1, acts: &mut plan.acts };
+    let args = Args::new()
+        .with("segment_bytes", work.pick(&[600, 1_500, 5_000]))
+        .with("retention_ms", work.pick(&[0, 500, 86_400_000]))
+        .with("stuck", work.pick(&[0, 0, 1]));
+    work.acts.push(Act { at_us: 0, client: 0, kind: SETUP.to_owned(), args });
+    lives(work, 0, "write");
+    for id in 1..=work.random.below(3) {
+        lives(work, id, "process");
+    }
+    for kind in [REQUESTS, REQUESTS, RESEND] {
+        if work.random.below(3) > 0 {
+            let args =
+                if kind == RESEND { Args::new().with("pause_us", duration_us / 15) } else { producer(work) };
+            let client = work.random.below(u64::from(work.clients)) as u16;
+            work.acts.push(Act {
+                at_us: work.random.below(duration_us / 4),
+                client,
+                kind: kind.to_owned(),
+                args,
+            });
+        }
+    }
+    for knobs in &mut plan.knobs {
+        *knobs = std::mem::take(knobs)
+            .without("max.connections")
+            .with("transaction.state.log.load.buffer.size", work.pick(&[1, 500, 5_242_880]))
+            .with("transactional.id.expiration.ms", work.pick(&[1_000, 604_800_000, 604_800_000]));
+    }
+    plan.acts.sort_by_key(|act| act.at_us);
+    plan
+}
+
+fn producer(work: &mut Work<'_>) -> Args {
+    Args::new()
+        .with("version", work.pick(&[1, 2, 2]))
+        .with("timeout_ms", work.pick(&[400, 1_500, 4_000]))
+        .with("pause_us", work.duration_us / work.pick(&[30, 60, 120]))
+}
+
+/// The processes with one transactional id. One that is frozen or cut off meets its successor.
+fn lives(work: &mut Work<'_>, id: u64, role: &str) {
+    let mut at_us = work.random.below(work.duration_us / 8);
+    for _ in 0..LIVES_MAX {
+        let us = work.random.between(200_000, work.duration_us * 2 / 3);
+        let end = work.pick(&["kill", "power", "frozen", "cut", "none"]);
+        let args = producer(work).with("id", id).with("role", role).with("us", us).with("end", end);
+        work.acts.push(Act { at_us, client: 0, kind: PRODUCER.to_owned(), args });
+        at_us += us + work.random.between(0, 3_000_000);
+        if at_us >= work.duration_us {
+            return;
+        }
+    }
+}

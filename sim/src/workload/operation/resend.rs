@@ -1,0 +1,68 @@
+//! An idempotent producer that sends its last batch again after a long time. Meanwhile a second producer has replaced the
+//! record, compaction has removed it, and another replica may lead. The answer must still be the first offset.
+//! `plan/transactions.rs` draws it.
+
+use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
+
+use super::Operation;
+use crate::oracle::OfTransaction;
+use crate::workload::transaction::wire::{Batch, Sender};
+use crate::workload::transaction::{AGAIN, Actor, KEYED, RESEND};
+
+/// How many records the second producer writes in between.
+const BETWEEN: i32 = 5;
+
+/// The operation.
+pub(super) const OPERATION: Operation = Operation {
+    name: RESEND,
+    what: "sends a batch again after compaction and elections",
+    guarantees: &["I1", "L14"],
+    numbers: &["pause_us"],
+    words: &[],
+    draw: |_| {},
+    act: |context, runtime, args| {
+        Box::pin(async move {
+            loop {
+                // with new keys, because a batch of the last producers may still arrive
+                let actor = Actor::new(&context, &runtime);
+                if actor.is_over() {
+                    return;
+                }
+                run(&actor, args.get("pause_us").unwrap_or(0)).await;
+                runtime.sleep(AGAIN).await;
+            }
+        })
+    },
+};
+
+/// Returns at the first error that a retry cannot help.
+async fn run(actor: &Actor, pause_us: u64) -> Option<()> {
+    let (quiet, busy) = (sender(actor).await?, sender(actor).await?);
+    for round in 0..i32::MAX / BETWEEN {
+        let batch = write(actor, &quiet, round).await?;
+        for next in 0..BETWEEN {
+            write(actor, &busy, round * BETWEEN + next).await?;
+            actor.pause(pause_us).await;
+        }
+        batch.deliver(actor).await?;
+        actor.did(RESEND);
+    }
+    Some(())
+}
+
+async fn sender(actor: &Actor) -> Option<Sender> {
+    let request = InitProducerIdRequest { transactional_id: None, ..Default::default() };
+    let reply = actor.client.any_connection().await.ok()?.call(&request).await.ok()?;
+    let (id, epoch) = (reply.producer_id, reply.producer_epoch);
+    (reply.error_code == 0).then_some(Sender { transactional_id: None, id, epoch, raises_epoch: false })
+}
+
+/// Writes a record. For the oracles, it is a transaction that is committed by sending it.
+async fn write(actor: &Actor, sender: &Sender, sequence: i32) -> Option<Batch> {
+    let transaction = actor.begin("an idempotent producer");
+    let batch = sender.batch(actor, transaction, KEYED, sequence);
+    actor.report(OfTransaction::Committing(transaction));
+    batch.deliver(actor).await?;
+    actor.report(OfTransaction::Committed(transaction));
+    Some(batch)
+}

@@ -1,0 +1,236 @@
+//! A transactional producer that writes its requests itself, to do what `milena-client` avoids. With version 1 it keeps
+//! its epoch from one transaction to the next, as librdkafka does. With version 2 the EndTxn, the markers and a batch of
+//! one transaction arrive late, on other connections, in the middle of the next one (KAFKA-17754, KIP-1228).
+//! `plan/transactions.rs` draws it.
+
+use std::collections::BTreeMap;
+
+use milena_rpc::RpcClient;
+use milena_types::{ErrorCode, NodeId};
+use milena_wire::messages::add_partitions_to_txn_request::{
+    AddPartitionsToTxnRequest, AddPartitionsToTxnTopic,
+};
+use milena_wire::messages::end_txn_request::EndTxnRequest;
+use milena_wire::messages::find_coordinator_request::FindCoordinatorRequest;
+use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
+use milena_wire::messages::write_txn_markers_request::{
+    WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
+};
+use milena_wire::{Request, Str};
+
+use super::Operation;
+use crate::oracle::OfTransaction;
+use crate::workload::transaction::wire::Sender;
+use crate::workload::transaction::{AGAIN, Actor, REQUESTS, named};
+use crate::workload::{PlanPartition, leader};
+
+/// The operation.
+pub(super) const OPERATION: Operation = Operation {
+    name: REQUESTS,
+    what: "runs transactions whose batches, EndTxn requests and markers arrive late",
+    guarantees: &["X1", "X2", "X4", "I1"],
+    numbers: &["version", "timeout_ms", "pause_us"],
+    words: &[],
+    draw: |_| {},
+    act: |context, runtime, args| {
+        Box::pin(async move {
+            let actor = Actor::new(&context, &runtime);
+            let mut producer = Producer {
+                id: Str::from(format!("w{}", actor.number)),
+                late: Actor::new(&context, &runtime),
+                actor,
+                raises_epoch: args.get("version").unwrap_or(0) >= 2,
+                timeout_ms: args.get("timeout_ms").unwrap_or(0),
+                pause_us: args.get("pause_us").unwrap_or(0),
+                coordinator: None,
+                is_unanswered: false,
+            };
+            while !producer.actor.is_over() {
+                producer.run().await;
+                runtime.sleep(AGAIN).await;
+            }
+        })
+    },
+};
+
+struct Producer {
+    actor: Actor,
+    /// Has the connections for late requests.
+    late: Actor,
+    id: Str,
+    raises_epoch: bool,
+    timeout_ms: i32,
+    pause_us: u64,
+    coordinator: Option<RpcClient>,
+    /// Whether a request to the coordinator may still be on its way.
+    is_unanswered: bool,
+}
+
+/// The next sequence number in each partition.
+type Sequences = BTreeMap<PlanPartition, i32>;
+
+/// A transaction that has ended.
+struct Ended {
+    sender: Sender,
+    end: EndTxnRequest,
+    sequences: Sequences,
+}
+
+impl Producer {
+    /// Runs transactions until it needs InitProducerId again.
+    async fn run(&mut self) -> Option<()> {
+        let mut sender = self.init().await?;
+        let (mut sequences, mut last) = (Sequences::new(), None);
+        loop {
+            let transaction = self.actor.begin(&self.id);
+            for tp in self.actor.some_partitions() {
+                if !self.raises_epoch {
+                    self.add(&sender, tp).await?;
+                }
+                let sequence = sequences.entry(tp).or_default();
+                sender.batch(&self.actor, transaction, tp, *sequence).deliver(&self.actor).await?;
+                *sequence += 1;
+            }
+            if let Some(last) = last.take().filter(|_| self.actor.one_in(3)) {
+                self.arrive_late(&last).await;
+            }
+            self.actor.pause(self.pause_us).await;
+            let (end, next) = self.end(&sender, transaction).await?;
+            if self.raises_epoch {
+                let sender = std::mem::replace(&mut sender, next);
+                last = Some(Ended { sender, end, sequences: std::mem::take(&mut sequences) });
+            } else if !end.committed && self.actor.one_in(4) {
+                // it races with the marker, so the next sequence is unknown
+                return self.late_batch(&sender, &sequences).await;
+            } else if self.is_unanswered {
+                // version 1 has no other protection from a late EndTxn
+                return None;
+            }
+            if self.actor.one_in(2) {
+                self.actor.pause(self.pause_us * 2).await;
+            }
+        }
+    }
+
+    async fn init(&mut self) -> Option<Sender> {
+        let transactional_id = Some(self.id.clone());
+        let request = InitProducerIdRequest {
+            transactional_id: transactional_id.clone(),
+            transaction_timeout_ms: self.timeout_ms,
+            ..Default::default()
+        };
+        let reply = self.call(4, &request, |reply| reply.error_code).await?;
+        self.is_unanswered = false;
+        Some(Sender {
+            transactional_id,
+            id: reply.producer_id,
+            epoch: reply.producer_epoch,
+            raises_epoch: self.raises_epoch,
+        })
+    }
+
+    async fn add(&mut self, sender: &Sender, tp: PlanPartition) -> Option<()> {
+        let (name, partitions) = (Str::from(&tp.topic()), vec![tp.index().get()]);
+        let request = AddPartitionsToTxnRequest {
+            v3_and_below_transactional_id: self.id.clone(),
+            v3_and_below_producer_id: sender.id,
+            v3_and_below_producer_epoch: sender.epoch,
+            v3_and_below_topics: vec![AddPartitionsToTxnTopic { name, partitions, ..Default::default() }],
+            ..Default::default()
+        };
+        let added = self.call(3, &request, |reply| {
+            reply.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
+        });
+        added.await.map(drop)
+    }
+
+    /// Commits or aborts. Returns the request, and under version 2 the sender of the next transaction.
+    async fn end(&mut self, sender: &Sender, transaction: u64) -> Option<(EndTxnRequest, Sender)> {
+        let request = EndTxnRequest {
+            transactional_id: self.id.clone(),
+            producer_id: sender.id,
+            producer_epoch: sender.epoch,
+            committed: !self.actor.one_in(3),
+            ..Default::default()
+        };
+        if request.committed {
+            self.actor.report(OfTransaction::Committing(transaction));
+        }
+        let reply =
+            self.call(if self.raises_epoch { 5 } else { 3 }, &request, |reply| reply.error_code).await?;
+        if request.committed {
+            self.actor.report(OfTransaction::Committed(transaction));
+            self.actor.did(REQUESTS);
+        }
+        Some((request, Sender { id: reply.producer_id, epoch: reply.producer_epoch, ..sender.clone() }))
+    }
+
+    /// Sends what the network may have kept of the last transaction. The oracles see if it changes anything.
+    async fn arrive_late(&self, Ended { sender, end, sequences }: &Ended) -> Option<()> {
+        let late = &self.late;
+        coordinator(late, &self.id).await?.call_at(5, end).await.ok()?;
+        for tp in sequences.keys() {
+            let known = late.client.describe_producers(&[named(*tp)].into()).await.ok()?;
+            let known = known.into_values().flatten().find(|producer| producer.id.get() == sender.id)?;
+            let (name, partition_indexes) = (Str::from(&tp.topic()), vec![tp.index().get()]);
+            let marker = WritableTxnMarker {
+                producer_id: sender.id,
+                producer_epoch: sender.epoch + 1,
+                transaction_result: end.committed,
+                topics: vec![WritableTxnMarkerTopic { name, partition_indexes, ..Default::default() }],
+                coordinator_epoch: known.coordinator_epoch.max(0),
+                transaction_version: 2,
+                ..Default::default()
+            };
+            let request = WriteTxnMarkersRequest { markers: vec![marker], ..Default::default() };
+            leader(&late.context, &late.client, *tp).await?.call(&request).await.ok()?;
+        }
+        late.did("transaction-requests: late end");
+        self.late_batch(sender, sequences).await
+    }
+
+    /// Sends a batch after the end of its transaction. For the oracles, it belongs to one that is never committed.
+    async fn late_batch(&self, sender: &Sender, sequences: &Sequences) -> Option<()> {
+        let (late, tp) = (&self.late, self.late.some_partitions()[0]);
+        let sequence = sequences.get(&tp).copied().unwrap_or(0);
+        sender.batch(late, late.begin(&self.id), tp, sequence).send(late).await?;
+        late.did("transaction-requests: late batch");
+        Some(())
+    }
+
+    /// Asks the coordinator until it agrees. `None` if it refuses, or producers must stop.
+    async fn call<R: Request>(
+        &mut self,
+        version: i16,
+        request: &R,
+        code: fn(&R::Response) -> i16,
+    ) -> Option<R::Response> {
+        while !self.actor.is_over() {
+            if self.coordinator.is_none() {
+                self.coordinator = coordinator(&self.actor, &self.id).await;
+            }
+            if let Some(connection) = self.coordinator.take() {
+                match connection.call_at(version, request).await {
+                    Ok(reply) if code(&reply) == 0 => {
+                        self.coordinator = Some(connection);
+                        return Some(reply);
+                    }
+                    Ok(reply) if ErrorCode::from_wire(code(&reply))?.is_retriable() => {}
+                    Ok(_) => return None,
+                    Err(_) => self.is_unanswered = true,
+                }
+            }
+            self.actor.runtime.sleep(AGAIN).await;
+        }
+        None
+    }
+}
+
+/// A connection to the coordinator of the transactional id.
+async fn coordinator(actor: &Actor, id: &Str) -> Option<RpcClient> {
+    let request = FindCoordinatorRequest { key: id.clone(), key_type: 1, ..Default::default() };
+    let reply = actor.client.any_connection().await.ok()?.call_at(3, &request).await.ok()?;
+    let node = (reply.error_code == 0).then_some(NodeId(reply.node_id))?;
+    actor.client.describe_cluster().await.ok()?;
+    actor.client.connection(node).await.ok()
+}

@@ -1,0 +1,81 @@
+//! Creates the topics for transactions, keeps the cleaner busy on them and on the topics of coordinators, and reads them
+//! with `read_committed`. `stuck=1` adds a check at the end of the run. `plan/transactions.rs` draws it.
+
+use milena_client::{ConfigChange, Configured, Isolation, OffsetSpec};
+use milena_runtime::Lane;
+use milena_types::Offset;
+
+use super::Operation;
+use crate::oracle::OfTransaction;
+use crate::workload::transaction::{AGAIN, Actor, INPUT, KEYED, OUTPUT, PARTITIONS, SETUP, STATE_TOPIC};
+use crate::workload::{GROUPS_TOPIC, PlanPartition};
+
+/// The longest pause between two fetches of a partition, in microseconds.
+const PAUSE_US: u64 = 400_000;
+/// The smallest segments: a batch of a producer must fit, or one of a coordinator.
+const SEGMENT_BYTES_MIN: u64 = 600;
+const STATE_SEGMENT_BYTES_MIN: u64 = 4_000;
+
+/// The operation.
+pub(super) const OPERATION: Operation = Operation {
+    name: SETUP,
+    what: "reads the records of transactions with read_committed, while they are compacted",
+    guarantees: &["X1", "X2", "X3", "L7"],
+    numbers: &["segment_bytes", "retention_ms", "stuck"],
+    words: &[],
+    draw: |_| {},
+    act: |context, runtime, args| {
+        Box::pin(async move {
+            let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
+            let actor = Actor::new(&context, &runtime);
+            let configs = |least: u64| {
+                [
+                    ("internal.segment.bytes", number("segment_bytes").clamp(least, 1 << 30).to_string()),
+                    ("retention.ms", "-1".to_owned()),
+                    ("cleanup.policy", "compact".to_owned()),
+                    ("min.cleanable.dirty.ratio", "0".to_owned()),
+                    ("delete.retention.ms", number("retention_ms").to_string()),
+                ]
+            };
+            let compacted = configs(SEGMENT_BYTES_MIN);
+            for (last, configs) in
+                [(INPUT[1], &compacted[..2]), (OUTPUT, &compacted[..2]), (KEYED, &compacted[..])]
+            {
+                actor.create(last, configs).await;
+            }
+            for tp in PARTITIONS {
+                drop(runtime.spawn(Lane::Data, "read-committed", follow(actor.clone(), tp)));
+            }
+            actor.did(SETUP);
+            let changes =
+                configs(STATE_SEGMENT_BYTES_MIN).map(|(key, value)| ConfigChange::Set(key.to_owned(), value));
+            for topic in [STATE_TOPIC, GROUPS_TOPIC] {
+                while !actor.is_over()
+                    && actor.client.alter(Configured::Topic(topic), &changes).await.is_err()
+                {
+                    runtime.sleep(AGAIN * 5).await;
+                }
+            }
+        })
+    },
+};
+
+/// Follows the end of a partition, and sometimes reads from an earlier offset, which may be inside a transaction.
+async fn follow(actor: Actor, tp: PlanPartition) {
+    let (topic, mut position) = (tp.topic(), Offset::ZERO);
+    while !actor.context.progress.readers_end() {
+        let earlier = Offset(actor.runtime.random_below(position.get() as u64 + 1) as i64);
+        let from = if actor.one_in(3) { earlier } else { position };
+        if let Ok(read) = actor.read(tp, from, if actor.one_in(3) { 200 } else { 10_000 }).await {
+            position = position.max(read.next);
+            actor.report(OfTransaction::Read(read));
+        }
+        let asked = actor.context.judge.tick();
+        if let Ok(found) =
+            actor.client.list_offsets(&topic, tp.index(), OffsetSpec::Latest, Isolation::ReadCommitted).await
+        {
+            actor.report(OfTransaction::Stable { tp, asked, offset: found.offset });
+        }
+        actor.pause(if actor.is_over() { PAUSE_US * 4 } else { PAUSE_US }).await;
+    }
+}

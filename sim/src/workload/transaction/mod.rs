@@ -1,0 +1,162 @@
+//! What the clients of transactions share. Producers write to [`INPUT`], and a group of applications copies that to
+//! [`OUTPUT`]. All of them write to the compacted [`KEYED`] too. `plan/transactions.rs` draws them.
+
+pub(crate) mod application;
+pub(crate) mod wire;
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use milena_client::{Client, ClientError, FetchOptions, Isolation, NewTopic, ProducerRecord, Record};
+use milena_runtime::Runtime;
+use milena_types::{ErrorCode, Offset, TopicPartition, internal_topics};
+
+use super::{BROKERS_CHOICE, PlanPartition, client};
+use crate::campaign::RunContext;
+use crate::node::Node;
+use crate::oracle::{CommittedRead, Observation, OfTransaction};
+
+/// The names of the operations.
+pub(crate) const SETUP: &str = "transactions";
+pub(crate) const PRODUCER: &str = "transactional-producer";
+pub(crate) const REQUESTS: &str = "transaction-requests";
+pub(crate) const RESEND: &str = "resend";
+
+/// The topic of transaction coordinators, and its number in a [`PlanPartition`].
+pub(crate) const STATE_TOPIC: &str = internal_topics::TRANSACTION_STATE;
+pub(crate) const STATE: u16 = 10_001;
+
+pub(crate) const INPUT: [PlanPartition; 2] =
+    [PlanPartition { topic: 4_000, partition: 0 }, PlanPartition { topic: 4_000, partition: 1 }];
+pub(crate) const OUTPUT: PlanPartition = PlanPartition { topic: 4_001, partition: 0 };
+pub(crate) const KEYED: PlanPartition = PlanPartition { topic: 4_002, partition: 0 };
+pub(crate) const PARTITIONS: [PlanPartition; 4] = [INPUT[0], INPUT[1], OUTPUT, KEYED];
+
+/// How long to wait before a retry.
+pub(crate) const AGAIN: Duration = Duration::from_millis(100);
+/// The time limit of a request.
+const REQUEST: Duration = Duration::from_secs(2);
+/// The number of keys of each actor.
+const KEYS: u64 = 3;
+
+/// A client of the topics for transactions, which reports what it does.
+#[derive(Clone)]
+pub(crate) struct Actor {
+    pub(crate) context: RunContext,
+    pub(crate) runtime: Runtime,
+    pub(crate) client: Client,
+    machine: Node,
+    /// Unique in the run, and far from the others.
+    pub(crate) number: u64,
+}
+
+impl Actor {
+    /// An actor on the client machine of `context`.
+    pub(crate) fn new(context: &RunContext, runtime: &Runtime) -> Actor {
+        Actor::on(context, runtime, context.client_of(runtime))
+    }
+
+    pub(crate) fn on(context: &RunContext, runtime: &Runtime, machine: Node) -> Actor {
+        let client = client(context, runtime, "transactions", REQUEST);
+        let number = context.cluster.world.lock().serial() * KEYS;
+        Actor { context: context.clone(), runtime: runtime.clone(), client, machine, number }
+    }
+
+    pub(crate) fn report(&self, what: OfTransaction) {
+        self.context.judge.observe(&self.machine, &Observation::Transaction(what));
+    }
+
+    pub(crate) fn did(&self, what: &'static str) {
+        self.context.judge.observe(&self.machine, &Observation::Did { what });
+    }
+
+    /// Whether producers must stop.
+    pub(crate) fn is_over(&self) -> bool {
+        self.context.progress.is_over() || !self.context.cluster.plan().has_transactions()
+    }
+
+    pub(crate) fn one_in(&self, times: u64) -> bool {
+        self.runtime.random_below(times) == 0
+    }
+
+    /// Sleeps for up to `us` microseconds.
+    pub(crate) async fn pause(&self, us: u64) {
+        self.runtime.sleep(Duration::from_micros(self.runtime.random_below(us + 1))).await;
+    }
+
+    /// The partitions of the records of a transaction.
+    pub(crate) fn some_partitions(&self) -> Vec<PlanPartition> {
+        let any = |_| [INPUT[0], INPUT[1], KEYED][self.runtime.random_below(3) as usize];
+        (0..=self.runtime.random_below(4)).map(any).collect()
+    }
+
+    /// Reports a new transaction, and returns its number.
+    pub(crate) fn begin(&self, id: &str) -> u64 {
+        let transaction = self.context.judge.tick();
+        self.report(OfTransaction::Begun(transaction, id.to_owned()));
+        transaction
+    }
+
+    /// Reports a new record, and returns it with its number.
+    pub(crate) fn record(
+        &self,
+        transaction: u64,
+        tp: PlanPartition,
+        source: Option<u64>,
+    ) -> (u64, ProducerRecord) {
+        let record = self.context.judge.tick();
+        let key = (tp == KEYED).then(|| self.number + self.runtime.random_below(KEYS));
+        self.report(OfTransaction::Sent { transaction, record, tp, key, source });
+        let plain = ProducerRecord::new(tp.topic(), record.to_string()).partition(tp.index());
+        (record, ProducerRecord { key: key.map(|key| Bytes::from(key.to_string())), ..plain })
+    }
+
+    /// Fetches with `read_committed`.
+    pub(crate) async fn read(
+        &self,
+        tp: PlanPartition,
+        from: Offset,
+        max_bytes: i32,
+    ) -> Result<CommittedRead, ClientError> {
+        let options = FetchOptions {
+            max_wait: Duration::ZERO,
+            min_bytes: 1,
+            max_bytes,
+            isolation: Isolation::ReadCommitted,
+        };
+        let fetched = self.client.fetch(&tp.topic(), tp.index(), from, &options).await?;
+        Ok(CommittedRead {
+            tp,
+            from,
+            next: fetched.next_offset,
+            stable: fetched.last_stable_offset.offset(),
+            high_watermark: fetched.high_watermark.offset(),
+            records: fetched.records.iter().map(|record| (record.offset, number_of(record))).collect(),
+        })
+    }
+
+    /// Creates the topic whose last partition is `last`, however long it takes.
+    pub(crate) async fn create(&self, last: PlanPartition, configs: &[(&str, String)]) {
+        let mut new = NewTopic::new(&last.topic_name(), i32::from(last.partition) + 1, BROKERS_CHOICE);
+        new.configs = configs.iter().map(|(key, value)| ((*key).to_owned(), value.clone())).collect();
+        loop {
+            let made = self.client.create_topics(std::slice::from_ref(&new)).await;
+            match made.ok().and_then(|mut made| made.pop()).map(|made| made.result) {
+                Some(Ok(_)) => return,
+                Some(Err(error)) if error.code() == Some(ErrorCode::TopicAlreadyExists) => return,
+                _ => self.runtime.sleep(AGAIN).await,
+            }
+        }
+    }
+}
+
+/// The number of a record, or one that no record has.
+fn number_of(record: &Record) -> u64 {
+    let text = std::str::from_utf8(record.value.as_deref().unwrap_or_default());
+    text.ok().and_then(|text| text.parse().ok()).unwrap_or(u64::MAX)
+}
+
+/// A partition as the client names it.
+pub(crate) fn named(tp: PlanPartition) -> TopicPartition {
+    TopicPartition { topic: tp.topic(), partition: tp.index() }
+}
