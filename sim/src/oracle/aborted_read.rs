@@ -34,7 +34,7 @@ impl Oracle for AbortedRead {
         let Observation::Transaction(event) = seen else { return Ok(()) };
         match event {
             OfTransaction::Sent { transaction, record, .. } => {
-                drop(self.transactions.insert(*record, *transaction))
+                self.transactions.insert(*record, *transaction);
             }
             OfTransaction::Committing(transaction) => drop(self.may_be_committed.insert(*transaction)),
             OfTransaction::Failed(transaction, why) => {

@@ -52,7 +52,7 @@ impl Oracle for ExactlyOnce {
         }
         match event {
             OfTransaction::Sent { record, source: Some(source), .. } => {
-                drop(self.sources.insert(*record, *source))
+                self.sources.insert(*record, *source);
             }
             OfTransaction::Appended(record, offset) => self.place(*record, *offset)?,
             OfTransaction::OutOfSequence(record) => {
