@@ -3,24 +3,30 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use milena_probe::sometimes;
 use milena_rpc::{RpcClient, RpcConfig, RpcError};
-use milena_runtime::Runtime;
 use milena_runtime::sync::Mutex;
-use milena_types::NodeId;
+use milena_runtime::{Runtime, select};
+use milena_types::{BrokerEpoch, NodeId};
+use milena_wire::Request;
 
 use crate::broker_config::BrokerConfig;
 use crate::metadata_view::MetadataView;
+use crate::snapshot::Snapshot;
 
-/// Why there is no connection.
+/// Why there is no answer.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum NoConnection {
+pub(crate) enum NoAnswer {
     #[error("{0}")]
     Rpc(#[from] RpcError),
     #[error("it has no address for the listener {0}")]
     NoAddress(String),
+    #[error("it is fenced, or has restarted")]
+    Gone,
 }
 
-type Slot = Arc<Mutex<Option<RpcClient>>>;
+/// A connection, and the registration of the broker process at its other end.
+type Slot = Arc<Mutex<Option<(BrokerEpoch, RpcClient)>>>;
 
 /// One connection to each broker, which is opened when it is needed.
 pub(crate) struct BrokerConnections {
@@ -49,26 +55,45 @@ impl BrokerConnections {
         }
     }
 
-    /// The connection to `node`.
-    pub(crate) async fn to(&self, node: NodeId) -> Result<RpcClient, NoConnection> {
+    /// Sends `request` to `node`. Stops waiting when that broker is fenced or restarts: a machine that has lost its power
+    /// never answers, and its partitions have new leaders long before the request times out.
+    pub(crate) async fn call<R: Request>(&self, node: NodeId, request: &R) -> Result<R::Response, NoAnswer> {
+        let registration = |snapshot: &Snapshot| {
+            snapshot.image.broker(node).filter(|broker| !broker.fenced).map(|broker| broker.epoch)
+        };
+        let epoch = registration(&self.metadata.snapshot_now()).ok_or(NoAnswer::Gone)?;
+        let answer = async { Ok::<_, NoAnswer>(self.to(node, epoch).await?.call(request).await?) };
+        select! {
+            answer = answer => answer,
+            () = self.metadata.until(|snapshot| registration(snapshot) != Some(epoch)) => {
+                sometimes!("a transaction waited no longer for a broker that was gone");
+                Err(NoAnswer::Gone)
+            }
+        }
+    }
+
+    /// The connection to the process of `node` that has registered with `epoch`.
+    async fn to(&self, node: NodeId, epoch: BrokerEpoch) -> Result<RpcClient, NoAnswer> {
         // one slow broker must not delay requests to others
         let slot = self.slots.lock().await.entry(node).or_default().clone();
         let mut slot = slot.lock().await;
-        if let Some(client) = slot.as_ref().filter(|client| client.broken().is_none()) {
+        if let Some((_, client)) =
+            slot.as_ref().filter(|(known, client)| *known == epoch && client.broken().is_none())
+        {
             return Ok(client.clone());
         }
         let server = &self.config.server;
         let listener = server.inter_broker_listener_name.as_str();
         let snapshot = self.metadata.snapshot().await;
         let endpoint = snapshot.image.broker(node).and_then(|broker| broker.endpoint(listener)).cloned();
-        let endpoint = endpoint.ok_or_else(|| NoConnection::NoAddress(listener.to_owned()))?;
+        let endpoint = endpoint.ok_or_else(|| NoAnswer::NoAddress(listener.to_owned()))?;
         let config = RpcConfig {
             connect_timeout: server.replication.socket_timeout,
             request_timeout: server.request_timeout,
             ..RpcConfig::new(&format!("broker-{}-{}", server.node_id, self.purpose))
         };
         let client = RpcClient::connect_with(&self.runtime, &endpoint.host, endpoint.port, &config).await?;
-        *slot = Some(client.clone());
+        *slot = Some((epoch, client.clone()));
         Ok(client)
     }
 }

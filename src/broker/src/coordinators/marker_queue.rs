@@ -127,7 +127,19 @@ impl MarkerQueue {
             }
         }
         for (lane, items) in &mut self.outgoing {
-            if self.busy.insert(*lane) {
+            if self.busy.contains(lane) {
+                continue;
+            }
+            // a request has one marker for each producer, and that of an earlier coordinator may have another result
+            items.retain(|item| {
+                let is_wanted = self.jobs.get(&item.job).is_some_and(|job| !job.owner.is_stopped());
+                if !is_wanted {
+                    self.jobs.remove(&item.job);
+                }
+                is_wanted
+            });
+            if !items.is_empty() {
+                self.busy.insert(*lane);
                 let rest = items.split_off(items.len().min(PARTITIONS_MAX));
                 work.push(Work::There(*lane, std::mem::replace(items, rest)));
             }
@@ -292,6 +304,17 @@ mod tests {
             [[partition(2)]]
         );
         assert_eq!(queue.next_due(), Some(START.after(PAUSE_MIN)));
+    }
+
+    #[test]
+    fn markers_that_wait_for_a_lane_end_with_their_coordinator() {
+        let (lane, there) = ((NodeId(2), false), |_: &TopicPartition| Leader::There(NodeId(2)));
+        let mut queue = queue(&[&[0], &[1]], false);
+        queue.busy.insert(lane);
+        assert!(queue.take(START, there).0.is_empty());
+        queue.jobs.get_mut(&0).unwrap().owner = Arc::new(Coordinator { is_stopped: true });
+        queue.release(lane);
+        assert_eq!(sent(&queue.take(START, there).0), [(Some(lane), vec![1])]);
     }
 
     #[test]

@@ -114,16 +114,12 @@ impl MarkerSender {
     /// Sends markers to another broker. Returns for each whether the partition has it.
     async fn send(&self, (node, is_failing): Lane, items: Vec<Item>) -> Vec<(Item, bool)> {
         let request = request_with(&items);
-        let connection = self.connections[usize::from(is_failing)].to(node).await;
-        let response = match connection {
-            Ok(client) => client.call(&request).await.map_err(|error| error.to_string()),
-            Err(error) => Err(error.to_string()),
-        };
+        let response = self.connections[usize::from(is_failing)].call(node, &request).await;
         let codes = match response {
             Ok(response) => codes_of(&response),
             Err(reason) => {
                 sometimes!("markers did not reach another broker");
-                tracing::debug!(%node, reason, "a broker does not answer WriteTxnMarkers");
+                tracing::debug!(%node, %reason, "a broker does not answer WriteTxnMarkers");
                 BTreeMap::new()
             }
         };

@@ -16,8 +16,7 @@ use crate::coordinators::topic_coordinators::{TopicCoordinators, partition_of};
 use crate::coordinators::transaction_rules::TransactionRules;
 use crate::snapshot::Snapshot;
 
-/// The first version that brokers send, and the newest.
-const BROKERS_SINCE: i16 = 4;
+/// The newest version of AddPartitionsToTxn.
 const NEWEST: i16 = 5;
 
 /// Sends the requests of this broker to transaction coordinators.
@@ -55,14 +54,9 @@ impl TransactionRequests {
         node: NodeId,
         transaction: AddPartitionsToTxnTransaction,
     ) -> Result<Result<AddPartitionsToTxnResult, ErrorCode>, String> {
-        let client = self.connections.to(node).await.map_err(|error| error.to_string())?;
-        let version = client.versions().pick::<AddPartitionsToTxnRequest>();
-        let version = version.map_err(|error| error.to_string())?;
-        if version < BROKERS_SINCE {
-            return Err(format!("it supports only version {version} of AddPartitionsToTxn"));
-        }
+        // it cannot be encoded for a broker that knows only the versions for clients
         let request = AddPartitionsToTxnRequest { transactions: vec![transaction], ..Default::default() };
-        let response = client.call_at(version, &request).await.map_err(|error| error.to_string())?;
+        let response = self.connections.call(node, &request).await.map_err(|error| error.to_string())?;
         let code = ErrorCode::from_wire(response.error_code).unwrap_or(ErrorCode::UnknownServerError);
         if code.is_error() {
             return Ok(Err(code));
