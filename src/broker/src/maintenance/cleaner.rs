@@ -11,7 +11,7 @@ use milena_log::clean::{
 };
 use milena_probe::{always, sometimes};
 use milena_runtime::{Lane, Runtime};
-use milena_types::Offset;
+use milena_types::{Offset, Timestamp};
 
 use crate::log_directories::LogDirectories;
 use crate::log_directory::LogDirectory;
@@ -148,6 +148,14 @@ impl Cleaner {
         candidates
     }
 
+    /// Whether all replicas are in the ISR, and so have everything that is committed.
+    fn is_in_sync_everywhere(&self, partition: &Partition) -> bool {
+        let snapshot = self.metadata.snapshot_now();
+        let topic = snapshot.image.topic_by_id(partition.id.topic_id);
+        let registered = topic.and_then(|topic| topic.partition(partition.id.partition));
+        registered.is_some_and(|registered| registered.isr.len() == registered.replicas.len())
+    }
+
     async fn clean(&self, candidate: &Candidate) -> Result<(), CleanError> {
         let partition = &candidate.partition;
         let is_stopped = || !self.is_running() || !may_be_written(&partition.directory());
@@ -156,7 +164,7 @@ impl Cleaner {
         let Ok(_maintenance) = partition.maintenance.try_lock() else {
             return Err(CleanError::Stopped("it is moving to another log directory"));
         };
-        let mut cleaning = partition.begin_cleaning(candidate).await?;
+        let mut cleaning = partition.begin_cleaning(candidate, self.is_in_sync_everywhere(partition)).await?;
         let end = cleaning.prepare(&around, self.memory).await?;
         while let Some(new) = cleaning.next_group(&around).await? {
             partition.swap_in(new).await?;
@@ -195,15 +203,22 @@ impl Partition {
         Some(Candidate { partition: self.clone(), rules, dirt, high_watermark, cuts: log.cuts() })
     }
 
-    async fn begin_cleaning(&self, candidate: &Candidate) -> Result<Cleaning, CleanError> {
+    /// Markers and tombstones are removed only if `is_in_sync`. A replica that has the records of a transaction and never
+    /// gets its marker would keep it open for ever, or give it the result of the producer's next one.
+    async fn begin_cleaning(&self, candidate: &Candidate, is_in_sync: bool) -> Result<Cleaning, CleanError> {
         let writer = self.writer.lock().await;
         let log = writer.as_ref().ok_or(CleanError::Stopped("the log was closed"))?;
         if log.cuts() != candidate.cuts {
             return Err(CleanError::Stopped("the log was truncated"));
         }
-        let now = self.runtime.clock.wall();
+        let (mut now, mut rules) = (self.runtime.clock.wall(), candidate.rules);
+        if !is_in_sync {
+            // seen from time 0, no delete horizon has passed; new ones are the same as seen from now
+            rules.delete_retention_ms = rules.delete_retention_ms.saturating_add(now.get());
+            now = Timestamp(0);
+        }
         // the markers of transactions to be cleaned may lie after an open transaction
-        Ok(log.begin_cleaning(candidate.dirt, candidate.high_watermark, candidate.rules, now))
+        Ok(log.begin_cleaning(candidate.dirt, candidate.high_watermark, rules, now))
     }
 
     /// Replaces the original segments with a cleaned one, and shows readers the new log.
