@@ -62,7 +62,7 @@ impl BrokerConnections {
             snapshot.image.broker(node).filter(|broker| !broker.fenced).map(|broker| broker.epoch)
         };
         let epoch = registration(&self.metadata.snapshot_now()).ok_or(NoAnswer::Gone)?;
-        let answer = async { Ok::<_, NoAnswer>(self.to(node, epoch).await?.call(request).await?) };
+        let answer = async { Ok::<_, NoAnswer>(self.to(node).await?.call(request).await?) };
         select! {
             answer = answer => answer,
             () = self.metadata.until(|snapshot| registration(snapshot) != Some(epoch)) => {
@@ -72,11 +72,12 @@ impl BrokerConnections {
         }
     }
 
-    /// The connection to the process of `node` that has registered with `epoch`.
-    async fn to(&self, node: NodeId, epoch: BrokerEpoch) -> Result<RpcClient, NoAnswer> {
+    /// The connection to the current process of `node`.
+    pub(crate) async fn to(&self, node: NodeId) -> Result<RpcClient, NoAnswer> {
         // one slow broker must not delay requests to others
         let slot = self.slots.lock().await.entry(node).or_default().clone();
         let mut slot = slot.lock().await;
+        let epoch = self.metadata.snapshot_now().image.broker(node).ok_or(NoAnswer::Gone)?.epoch;
         if let Some((_, client)) =
             slot.as_ref().filter(|(known, client)| *known == epoch && client.broken().is_none())
         {
