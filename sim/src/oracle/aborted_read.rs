@@ -68,8 +68,8 @@ mod tests {
     fn records_of_open_and_failed_transactions_are_reported() {
         let failed = || OfTransaction::Failed(1, "fenced".into());
         assert!(fires([sent(1, 10), Committing(1), read(&[10])]).is_empty());
-        assert_eq!(fires([sent(1, 10), read(&[10])]), [RULE.id]);
-        assert_eq!(fires([sent(1, 10), Committing(1), failed(), read(&[10])]), [RULE.id]);
-        assert_eq!(fires([sent(1, 10), Committing(1), read(&[10]), failed()]), [RULE.id]);
+        assert_eq!(fires([sent(1, 10), read(&[10])]), ["aborted-read"]);
+        assert_eq!(fires([sent(1, 10), Committing(1), failed(), read(&[10])]), ["aborted-read"]);
+        assert_eq!(fires([sent(1, 10), Committing(1), read(&[10]), failed()]), ["aborted-read"]);
     }
 }

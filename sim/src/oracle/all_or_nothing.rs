@@ -94,9 +94,9 @@ mod tests {
         let after =
             |rest: &[OfTransaction]| fires([&[sent(1, 10), sent(1, 11), Committing(1)], rest].concat());
         assert!(after(&[end(&[])]).is_empty() && after(&[end(&[10, 11])]).is_empty());
-        assert_eq!(after(&[end(&[10])]), [RULE.id]);
-        assert_eq!(after(&[OfTransaction::Committed(1), end(&[])]), [RULE.id]);
-        assert_eq!(after(&[read(&[10]), end(&[10, 11])]), [RULE.id]);
+        assert_eq!(after(&[end(&[10])]), ["all-or-nothing"]);
+        assert_eq!(after(&[OfTransaction::Committed(1), end(&[])]), ["all-or-nothing"]);
+        assert_eq!(after(&[read(&[10]), end(&[10, 11])]), ["all-or-nothing"]);
     }
 
     #[test]
@@ -110,6 +110,6 @@ mod tests {
         };
         let before = [keyed(1, 10), Committing(1), OfTransaction::Committed(1), keyed(2, 11), Committing(2)];
         assert!(fires([&before[..], &[end(&[11])]].concat()).is_empty());
-        assert_eq!(fires([&before[..], &[end(&[])]].concat()), [RULE.id]);
+        assert_eq!(fires([&before[..], &[end(&[])]].concat()), ["all-or-nothing"]);
     }
 }

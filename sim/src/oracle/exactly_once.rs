@@ -85,8 +85,8 @@ mod tests {
     fn a_second_offset_and_a_forgotten_sequence_are_reported() {
         let appended = |offset| OfTransaction::Appended(10, Offset(offset));
         assert!(fires([appended(3), appended(3)]).is_empty());
-        assert_eq!(fires([appended(3), appended(4)]), [RULE.id]);
-        assert_eq!(fires([OfTransaction::OutOfSequence(10)]), [RULE.id]);
+        assert_eq!(fires([appended(3), appended(4)]), ["exactly-once"]);
+        assert_eq!(fires([OfTransaction::OutOfSequence(10)]), ["exactly-once"]);
     }
 
     #[test]
@@ -101,6 +101,6 @@ mod tests {
             fires([sent(1, 10), Committing(1), result(20), Committing(20), result(21), Committing(21), end])
         };
         assert!(with(&[21]).is_empty());
-        assert_eq!((with(&[]), with(&[20, 21])), (vec![RULE.id], vec![RULE.id]));
+        assert_eq!((with(&[]), with(&[20, 21])), (vec!["exactly-once"], vec!["exactly-once"]));
     }
 }

@@ -73,10 +73,10 @@ mod tests {
     fn a_falling_offset_and_a_read_above_it_are_reported() {
         let stable = |asked, offset| OfTransaction::Stable { tp: TP, asked, offset: Offset(offset) };
         assert!(fires([stable(0, 5), stable(0, 4)]).is_empty(), "the requests overlap");
-        assert_eq!(fires([stable(0, 5), stable(1, 4)]), [RULE.id]);
+        assert_eq!(fires([stable(0, 5), stable(1, 4)]), ["stable-offset"]);
         assert_eq!(
             fires([OfTransaction::Read(CommittedRead { stable: Offset(1), ..fetched(TP, &[]) })]),
-            [RULE.id]
+            ["stable-offset"]
         );
     }
 }
