@@ -24,6 +24,8 @@ mod json;
 mod protobuf;
 mod schema;
 mod settings;
+#[cfg(test)]
+mod tests;
 
 pub use avro::AvroCodec;
 pub use error::Error;
@@ -38,7 +40,7 @@ pub const MAX_TEXT_BYTES: usize = 1 << 20;
 pub const MAX_TOTAL_BYTES: usize = 16 << 20;
 /// The most schemas that one schema may depend on, directly or not.
 pub const MAX_DEPENDENCIES: usize = 1000;
-/// The deepest nesting of a schema in JSON, of imports, and of a decoded record.
+/// The deepest nesting of a schema in JSON and of a decoded record.
 pub const MAX_DEPTH: usize = 200;
 /// The longest full name of a type, and the longest `$id`.
 pub const MAX_NAME_BYTES: usize = 1024;

@@ -81,6 +81,10 @@ impl Schema {
         }
     }
 
+    pub(crate) fn avro(&self) -> Option<Arc<Avro>> {
+        if let Model::Avro(avro) = &self.model { Some(avro.clone()) } else { None }
+    }
+
     /// The language of the schema.
     pub fn format(&self) -> Format {
         match self.model {

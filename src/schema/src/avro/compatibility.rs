@@ -72,7 +72,7 @@ fn describe(of: &Type) -> String {
     if of.name.is_empty() { of.kind.name().into() } else { format!("{} `{}`", of.kind.name(), of.name) }
 }
 
-fn kinds_match(reader: &Type, writer: &Type) -> bool {
+pub(super) fn kinds_match(reader: &Type, writer: &Type) -> bool {
     match (&reader.kind, &writer.kind) {
         (Kind::Long, Kind::Int)
         | (Kind::Float, Kind::Int | Kind::Long)
@@ -83,7 +83,7 @@ fn kinds_match(reader: &Type, writer: &Type) -> bool {
     }
 }
 
-fn names_match(reader: &Type, writer: &Type) -> bool {
+pub(super) fn names_match(reader: &Type, writer: &Type) -> bool {
     split_name(&reader.name).1 == split_name(&writer.name).1 || reader.aliases.contains(&writer.name)
 }
 

@@ -6,8 +6,10 @@
 mod codec;
 mod compatibility;
 mod decode;
+mod input;
 mod parse;
 mod print;
+mod resolve;
 mod validate;
 
 use std::collections::BTreeSet;

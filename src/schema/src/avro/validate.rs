@@ -27,7 +27,7 @@ impl Avro {
         Ok(())
     }
 
-    fn fits(&self, id: TypeId, value: &Json, depth: usize, steps: &mut usize) -> Result<bool> {
+    pub(super) fn fits(&self, id: TypeId, value: &Json, depth: usize, steps: &mut usize) -> Result<bool> {
         let depth = deeper(depth)?;
         *steps += 1;
         if *steps > MAX_STEPS {

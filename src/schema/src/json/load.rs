@@ -22,6 +22,9 @@ const KEYWORDS: [(&str, &str); 4] = [
     ("string", "pattern format"),
 ];
 
+/// Deeper schemas are read later too, because a level takes more than 10 KiB of stack without optimisation.
+const MAX_RECURSION: usize = 24;
+
 #[derive(Default)]
 struct Loader<'a> {
     addresses: Addresses<'a>,
@@ -29,6 +32,7 @@ struct Loader<'a> {
     ids: BTreeMap<*const Json, NodeId>,
     /// Targets of references are read later, so that a chain of them needs no stack.
     pending: VecDeque<(&'a str, NodeId, Target<'a>)>,
+    depth: usize,
 }
 
 impl JsonSchema {
@@ -91,9 +95,14 @@ impl<'a> Loader<'a> {
     }
 
     fn inner(&mut self, json: &'a Json, outer: &Scope) -> Result<NodeId> {
+        if self.depth == MAX_RECURSION {
+            return Ok(self.later("…", (json, outer.enter(json))));
+        }
         let (id, new) = self.reserve(json);
         if new {
+            self.depth += 1;
             self.nodes[id] = self.node(json, &outer.enter(json))?;
+            self.depth -= 1;
         }
         Ok(id)
     }

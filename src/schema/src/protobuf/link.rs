@@ -16,10 +16,11 @@ use protox::file::{File, FileResolver, GoogleFileResolver};
 use super::print::{self, Style};
 use super::{Protobuf, builtin, descriptor};
 use crate::Dependency;
-use crate::error::{Error, Result, check_name_length, deeper, excerpt, refuse};
+use crate::error::{Error, Result, check_name_length, excerpt, refuse};
 
 /// The name of the main file in the descriptors that Confluent returns.
 const MAIN: &str = "default";
+const MAX_IMPORT_DEPTH: usize = 32;
 const META: &str = "confluent/meta.proto";
 
 struct Linker<'a> {
@@ -45,7 +46,9 @@ impl Linker<'_> {
         if self.pool.get_file_by_name(name).is_some() {
             return Ok(());
         }
-        deeper(self.open.len())?;
+        if self.open.len() > MAX_IMPORT_DEPTH {
+            refuse!("the imports are nested deeper than the limit of {MAX_IMPORT_DEPTH} levels");
+        }
         if let Ok(file) = GoogleFileResolver::new().open_file(name) {
             file.file_descriptor_proto().dependency.iter().try_for_each(|name| self.import(name))?;
             return self.pool.add_file_descriptor_proto(file.into()).map_err(Error::new);

@@ -1,0 +1,219 @@
+//! Converts a record from its writer's Avro schema to a reader's. `apache-avro` ignores aliases when it does so, and
+//! would fail on versions that the registry accepts.
+
+use super::compatibility::{kinds_match, names_match};
+use super::input::Input;
+use super::{Avro, Field, Kind, TypeId};
+use crate::MAX_DECODED_BYTES;
+use crate::document::Json;
+use crate::error::{Error, Result, deeper, refuse};
+
+struct Resolver<'a> {
+    writer: &'a Avro,
+    input: Input<'a>,
+    /// Values and bytes of defaults. Neither needs any input.
+    produced: usize,
+}
+
+impl Avro {
+    /// The encoding of the same value for `reader`.
+    pub fn resolve(&self, payload: &[u8], reader: &Avro) -> Result<Vec<u8>> {
+        let mut out = Vec::with_capacity(payload.len());
+        Resolver { writer: self, input: Input(payload), produced: 0 }.value(
+            self.root,
+            (reader, reader.root),
+            0,
+            &mut out,
+        )?;
+        Ok(out)
+    }
+
+    fn put_default(&self, id: TypeId, value: &Json, out: &mut Vec<u8>) -> Option<()> {
+        let latin1 = |text: &str| {
+            text.chars().map(|character| u8::try_from(character).ok()).collect::<Option<Vec<_>>>()
+        };
+        let float = || value.as_number::<f64>().or_else(|| value.as_str()?.parse().ok());
+        match (&self.types[id].kind, value) {
+            _ if out.len() > MAX_DECODED_BYTES => return None,
+            (Kind::Null, _) => {}
+            (Kind::Boolean, Json::Bool(value)) => out.push(u8::from(*value)),
+            (Kind::Int | Kind::Long, _) => put_long(value.as_number()?, out),
+            (kind @ (Kind::Float | Kind::Double), _) => put_float(kind, float()?, out),
+            (Kind::String, Json::String(text)) => put_bytes(text.as_bytes(), out),
+            (Kind::Bytes, Json::String(text)) => put_bytes(&latin1(text)?, out),
+            (Kind::Fixed(size), Json::String(text)) => {
+                out.extend(latin1(text).filter(|bytes| bytes.len() == *size)?)
+            }
+            (Kind::Enum { symbols, .. }, Json::String(text)) => {
+                put_long(symbols.iter().position(|symbol| symbol == text)? as i64, out)
+            }
+            (Kind::Union(branches), _) => {
+                let index =
+                    branches.iter().position(|branch| self.fits(*branch, value, 0, &mut 0) == Ok(true))?;
+                put_long(index as i64, out);
+                self.put_default(branches[index], value, out)?;
+            }
+            (Kind::Array(of), Json::Array(items)) => {
+                for item in items {
+                    put_long(1, out);
+                    self.put_default(*of, item, out)?;
+                }
+                put_long(0, out);
+            }
+            (Kind::Map(of), Json::Object(map)) => {
+                for (key, item) in map.entries() {
+                    put_long(1, out);
+                    put_bytes(key.as_bytes(), out);
+                    self.put_default(*of, item, out)?;
+                }
+                put_long(0, out);
+            }
+            (Kind::Record { fields, .. }, Json::Object(record)) => {
+                for field in fields {
+                    self.put_default(field.of, record.get(&field.name).or(field.default.as_ref())?, out)?;
+                }
+            }
+            _ => return None,
+        }
+        Some(())
+    }
+}
+
+impl Resolver<'_> {
+    fn count(&mut self, amount: usize) -> Result<()> {
+        self.produced += amount;
+        if self.produced > MAX_DECODED_BYTES {
+            refuse!("the record expands beyond the limit of {MAX_DECODED_BYTES} values");
+        }
+        Ok(())
+    }
+
+    fn value(
+        &mut self,
+        from: TypeId,
+        (reader, to): (&Avro, TypeId),
+        depth: usize,
+        out: &mut Vec<u8>,
+    ) -> Result<()> {
+        let (written, expected, depth) = (&self.writer.types[from], &reader.types[to], deeper(depth)?);
+        let mismatch = || {
+            Error::new(format!(
+                "the reader's {} cannot read the writer's {}",
+                expected.label(),
+                written.label()
+            ))
+        };
+        self.count(1)?;
+        match (&written.kind, &expected.kind) {
+            (Kind::Union(branches), _) => {
+                let branch = *self.input.choice(branches)?;
+                self.value(branch, (reader, to), depth, out)?;
+            }
+            (_, Kind::Union(branches)) => {
+                let types = branches.iter().map(|branch| &reader.types[*branch]).enumerate();
+                let able = types.filter(|(_, of)| kinds_match(of, written) && names_match(of, written));
+                let (index, _) =
+                    able.min_by_key(|(_, of)| of.label() != written.label()).ok_or_else(mismatch)?;
+                put_long(index as i64, out);
+                self.value(from, (reader, branches[index]), depth, out)?;
+            }
+            _ if !kinds_match(expected, written) => return Err(mismatch()),
+            (Kind::Null, _) => {}
+            (Kind::Boolean, _) => out.extend(self.input.take(1)?),
+            (Kind::Int | Kind::Long, Kind::Int | Kind::Long) => put_long(self.input.long()?, out),
+            (Kind::Int | Kind::Long, kind) => put_float(kind, self.input.long()? as f64, out),
+            (Kind::Float, kind) => put_float(kind, f32::from_le_bytes(self.input.array()?).into(), out),
+            (Kind::Double, _) => out.extend(self.input.take(8)?),
+            (Kind::Bytes | Kind::String, _) => put_bytes(self.input.bytes()?, out),
+            (Kind::Fixed(size), Kind::Fixed(same)) if size == same => out.extend(self.input.take(*size)?),
+            (Kind::Enum { symbols, .. }, Kind::Enum { symbols: known, default }) => {
+                let symbol = self.input.choice(symbols)?;
+                match [symbol]
+                    .into_iter()
+                    .chain(default)
+                    .find_map(|wanted| known.iter().position(|each| each == wanted))
+                {
+                    Some(index) => put_long(index as i64, out),
+                    None => refuse!("the reader's enum lacks `{symbol}` and has no default"),
+                }
+            }
+            (Kind::Array(from), Kind::Array(to)) | (Kind::Map(from), Kind::Map(to)) => {
+                while let count @ 1.. = self.input.block()? {
+                    put_long(count as i64, out);
+                    for _ in 0..count {
+                        if let Kind::Map(_) = written.kind {
+                            put_bytes(self.input.bytes()?, out);
+                        }
+                        self.value(*from, (reader, *to), depth, out)?;
+                    }
+                }
+                put_long(0, out);
+            }
+            (Kind::Record { fields, .. }, _) => {
+                self.record(fields, (reader, expected.fields()), depth, out)?
+            }
+            _ => return Err(mismatch()),
+        }
+        Ok(())
+    }
+
+    fn record(
+        &mut self,
+        written: &[Field],
+        (reader, expected): (&Avro, &[Field]),
+        depth: usize,
+        out: &mut Vec<u8>,
+    ) -> Result<()> {
+        let (mut values, mut next) = (vec![None; expected.len()], 0);
+        for field in written {
+            // Fields mostly keep their order, so the search starts after the last match.
+            let index =
+                ((next..expected.len()).chain(0..next).find(|index| expected[*index].name == field.name))
+                    .or_else(|| expected.iter().position(|each| each.aliases.contains(&field.name)));
+            let target = index.map_or((self.writer, field.of), |index| (reader, expected[index].of));
+            let mut value = Vec::new();
+            self.value(field.of, target, depth, &mut value).map_err(|error| error.within(&field.name))?;
+            if let Some(index) = index {
+                (values[index], next) = (Some(value), index + 1);
+            }
+        }
+        for (field, value) in expected.iter().zip(values) {
+            if let Some(value) = value {
+                out.extend(value);
+                continue;
+            }
+            let (start, mut steps) = (out.len(), 0);
+            // A default that fits is also finite.
+            let default = field
+                .default
+                .as_ref()
+                .filter(|default| reader.fits(field.of, default, depth, &mut steps) == Ok(true));
+            if default.and_then(|default| reader.put_default(field.of, default, out)).is_none() {
+                refuse!("the record lacks the field `{}`, which has no valid default", field.name);
+            }
+            self.count(steps + out.len() - start)?;
+        }
+        Ok(())
+    }
+}
+
+fn put_long(number: i64, out: &mut Vec<u8>) {
+    let mut zigzag = ((number << 1) ^ (number >> 63)) as u64;
+    while zigzag >= 0x80 {
+        out.push(zigzag as u8 | 0x80);
+        zigzag >>= 7;
+    }
+    out.push(zigzag as u8);
+}
+
+fn put_float(kind: &Kind, number: f64, out: &mut Vec<u8>) {
+    match kind {
+        Kind::Float => out.extend((number as f32).to_le_bytes()),
+        _ => out.extend(number.to_le_bytes()),
+    }
+}
+
+pub(super) fn put_bytes(bytes: &[u8], out: &mut Vec<u8>) {
+    put_long(bytes.len() as i64, out);
+    out.extend(bytes);
+}
