@@ -3,6 +3,8 @@
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
 
+#[path = "registry/schemas.rs"]
+mod schemas;
 mod support;
 
 use std::io::{Read, Write};

@@ -66,6 +66,8 @@ mod pool;
 mod preferred_replica;
 mod producer;
 mod reassign;
+#[cfg(feature = "registry")]
+pub mod registry;
 mod session_fetch;
 mod session_reader;
 mod staggered;

@@ -47,6 +47,7 @@ fn run(cli: Cli) -> Result<(), Problem> {
             Command::Txn(txn) => command::txn::run(&runtime, txn).await,
             Command::Produce(produce) => command::produce::run(&runtime, produce).await,
             Command::Consume(consume) => command::consume::run(&host, consume).await,
+            Command::Schema(schema) => command::schema::run(&runtime, schema).await,
         }
     })
 }

@@ -57,6 +57,16 @@ const SECTIONS: &[Section] = &[
         command: &["tests/golden/verdicts"],
     },
     Section {
+        name: "avro",
+        shows: "20,000 generated pairs of Avro schemas get the verdicts and the stored text of Apache Avro for Java",
+        command: &["tests/avro/run"],
+    },
+    Section {
+        name: "serializers",
+        shows: "Confluent's JavaScript and Go serialisers register, evolve and are refused, and read each other's records",
+        command: &["tests/registry/serializers/run.py"],
+    },
+    Section {
         name: "seeds",
         shows: "1,000 seeds pass, and reach the expected events often enough",
         command: &["cargo", "campaign", "run", "--seeds", "1000", "--floors"],

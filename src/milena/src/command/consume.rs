@@ -1,10 +1,12 @@
 //! `milena consume`: prints the records of a topic, in the order of each partition.
 
+mod decode;
 mod group;
 
 use std::time::Duration;
 
 use clap::Args;
+use milena_client::registry::{RecordPart, SchemaId};
 use milena_client::{
     Client, ClientError, FetchOptions, Fetched, Isolation, OffsetSpec, PartitionReader, Record,
 };
@@ -14,7 +16,8 @@ use milena_runtime::{Lane, Runtime};
 use milena_types::{Offset, PartitionIndex, Timestamp, TopicName};
 use serde_json::{Value, json};
 
-use super::{Bootstrap, Problem};
+use self::decode::{Decoded, Decoder};
+use super::{Bootstrap, Problem, schema};
 use crate::output;
 
 /// The maximum number of fetched chunks that wait to be printed.
@@ -27,6 +30,7 @@ Examples:
   milena consume letters --from beginning --exit
   milena consume letters --from 100 --partition 0 --count 10 --json
   milena consume letters --from @1763712000000
+  milena consume orders --decode                              Avro, Protobuf and JSON Schema records as JSON
   milena consume letters --group readers --from beginning     continues where the group stopped")]
 pub struct Consume {
     /// The topic
@@ -59,6 +63,12 @@ pub struct Consume {
     /// Print the key and TEXT before the value
     #[arg(long, short = 'k', value_name = "TEXT", conflicts_with = "json")]
     key_separator: Option<String>,
+    /// Print keys and values that have a schema id as JSON
+    #[arg(long, short = 'd')]
+    decode: bool,
+    /// The Schema Registry; implies --decode [default: http://127.0.0.1:8081]
+    #[arg(long, short = 'r', value_name = "URL")]
+    registry: Option<String>,
     #[command(flatten)]
     bootstrap: Bootstrap,
 }
@@ -103,6 +113,7 @@ pub async fn run(host: &Host, consume: Consume) -> Result<(), Problem> {
 }
 
 async fn run_alone(runtime: &Runtime, consume: Consume, topic: TopicName) -> Result<(), Problem> {
+    let mut printer = Printer::new(runtime, &consume)?;
     let client = consume.bootstrap.client(runtime);
     let partitions = partitions(&client, &topic, consume.partition).await?;
     let (sender, mut chunks) = mpsc::channel(CHUNKS_MAX);
@@ -119,7 +130,7 @@ async fn run_alone(runtime: &Runtime, consume: Consume, topic: TopicName) -> Res
     while let Some(chunk) = chunks.recv().await {
         let (partition, fetched) = chunk.map_err(|error| error.to_string())?;
         for record in &fetched.records {
-            if left == 0 || !print(&consume, partition, record) {
+            if left == 0 || !printer.print(partition, record).await? {
                 return Ok(());
             }
             left -= 1;
@@ -209,19 +220,57 @@ async fn read(
     }
 }
 
-/// Prints one record. Returns false if standard output is closed.
-fn print(consume: &Consume, partition: PartitionIndex, record: &Record) -> bool {
-    if consume.json {
-        return output::line(describe(partition, record));
+/// Prints records as the options say.
+struct Printer<'a> {
+    consume: &'a Consume,
+    decoder: Option<Decoder>,
+}
+
+impl<'a> Printer<'a> {
+    fn new(runtime: &Runtime, consume: &'a Consume) -> Result<Printer<'a>, Problem> {
+        let url = consume.registry.as_deref().or(consume.decode.then_some(schema::DEFAULT_URL));
+        let decoder = url.map(|url| schema::connect(runtime, url).map(Decoder::new)).transpose()?;
+        Ok(Printer { consume, decoder })
     }
-    let value = record.value.as_deref().unwrap_or_default();
-    match &consume.key_separator {
-        Some(separator) => {
-            let key = record.key.as_deref().unwrap_or_default();
-            output::bytes(&[key, separator.as_bytes(), value, b"\n"])
+
+    /// Prints one record. Returns false if standard output is closed.
+    async fn print(&mut self, partition: PartitionIndex, record: &Record) -> Result<bool, Problem> {
+        let Consume { json, key_separator, .. } = self.consume;
+        let (mut key, mut value) = (None, None);
+        if let Some(decoder) = &mut self.decoder {
+            if *json || key_separator.is_some() {
+                key = decoder.decode(partition, record, RecordPart::Key).await?;
+            }
+            value = decoder.decode(partition, record, RecordPart::Value).await?;
         }
-        None => output::bytes(&[value, b"\n"]),
+        if *json {
+            return Ok(output::line(with_decoded(describe(partition, record), key, value)));
+        }
+        let [key, value] = [(&key, &record.key), (&value, &record.value)].map(|(decoded, raw)| {
+            decoded.as_ref().map_or(raw.as_deref().unwrap_or_default(), |decoded| decoded.json.as_bytes())
+        });
+        Ok(match key_separator {
+            Some(separator) => output::bytes(&[key, separator.as_bytes(), value, b"\n"]),
+            None => output::bytes(&[value, b"\n"]),
+        })
     }
+}
+
+/// Inserts the decoded parts as text, because a `Value` would round their decimals and sort their fields.
+fn with_decoded(mut record: Value, key: Option<Decoded>, value: Option<Decoded>) -> String {
+    let mut more = String::new();
+    for (name, decoded) in [("key", key), ("value", value)] {
+        if let (Some(Decoded { id, json }), Value::Object(fields)) = (decoded, &mut record) {
+            fields.remove(name);
+            more += &match id {
+                SchemaId::Id(_) => format!(r#","{name}":{json},"{name}_schema_id":{id}"#),
+                SchemaId::Guid(_) => format!(r#","{name}":{json},"{name}_schema_guid":"{id}""#),
+            };
+        }
+    }
+    let mut text = record.to_string();
+    text.insert_str(text.len() - 1, &more);
+    text
 }
 
 /// Text as a string, other data in hexadecimal.

@@ -10,9 +10,11 @@ pub mod group;
 pub mod moves;
 pub mod produce;
 pub mod registry;
+pub mod schema;
 pub mod serve;
 pub mod settings;
 pub mod sources;
+pub mod text;
 pub mod time;
 pub mod topic;
 pub mod txn;
@@ -62,6 +64,8 @@ pub enum Command {
     Produce(produce::Produce),
     /// Print the records of a topic
     Consume(consume::Consume),
+    /// Register, list, show, check, compare and delete schemas
+    Schema(schema::Schema),
 }
 
 /// The cluster to connect to.

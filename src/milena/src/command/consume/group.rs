@@ -11,7 +11,7 @@ use milena_host::Host;
 use milena_runtime::{Runtime, select};
 use milena_types::{Offset, PartitionIndex, Timestamp, TopicName, TopicPartition};
 
-use super::{Consume, From, partitions, print};
+use super::{Consume, From, Printer, partitions};
 use crate::command::Problem;
 use crate::output;
 
@@ -30,6 +30,7 @@ pub enum Protocol {
 /// Prints records until the command should stop, then commits them and leaves the group.
 pub async fn run(host: &Host, consume: &Consume, topic: &TopicName, group: &str) -> Result<(), Problem> {
     let runtime = host.runtime();
+    let mut printer = Printer::new(&runtime, consume)?;
     let mut signals = host.shutdown_signal().map_err(|error| format!("cannot wait for signals: {error}"))?;
     let client = consume.bootstrap.client(&runtime);
     let partitions = partitions(&client, topic, None).await?;
@@ -68,12 +69,10 @@ pub async fn run(host: &Host, consume: &Consume, topic: &TopicName, group: &str)
         };
         match event {
             Ok(ConsumerEvent::Records(batch)) => {
-                if !print_batch(consume, &batch) {
+                if let Err((offset, outcome)) = print_batch(&mut printer, &batch).await {
                     // these records stay for the next consumer
-                    if let Some(first) = batch.records.first() {
-                        consumer.seek(&batch.partition, first.offset).map_err(|error| error.to_string())?;
-                    }
-                    break;
+                    consumer.seek(&batch.partition, offset).map_err(|error| error.to_string())?;
+                    return outcome.and(consumer.close().await.map_err(|error| error.to_string()));
                 }
                 left = left.saturating_sub(batch.records.len() as u64);
             }
@@ -158,7 +157,19 @@ async fn is_whole(client: &Client, consumer: &Consumer, assigned: Option<Vec<Top
     group.group_type == GroupType::Classic || (group.state == GroupState::Stable && has_all)
 }
 
-/// Returns false if standard output is closed.
-fn print_batch(consume: &Consume, batch: &RecordBatch) -> bool {
-    batch.records.iter().all(|record| print(consume, batch.partition.partition, record)) && output::flush()
+/// If the command must end, returns the first offset that may not have been printed, and the command's result.
+async fn print_batch(
+    printer: &mut Printer<'_>,
+    batch: &RecordBatch,
+) -> Result<(), (Offset, Result<(), Problem>)> {
+    let Some(first) = batch.records.first() else { return Ok(()) };
+    let closed = Err((first.offset, Ok(())));
+    for record in &batch.records {
+        match printer.print(batch.partition.partition, record).await {
+            Ok(true) => {}
+            Err(problem) if output::flush() => return Err((record.offset, Err(problem))),
+            _ => return closed,
+        }
+    }
+    if output::flush() { Ok(()) } else { closed }
 }

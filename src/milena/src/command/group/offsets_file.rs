@@ -6,6 +6,8 @@ use std::collections::BTreeMap;
 
 use milena_types::{Offset, PartitionIndex, TopicName, TopicPartition};
 
+use crate::command::text::decode;
+
 /// Separators by preference.
 const SEPARATORS: [char; 4] = [',', ';', '\t', '|'];
 /// Columns that hold the new offset, by preference. The others come from a table of committed offsets.
@@ -89,18 +91,6 @@ pub fn read(bytes: &[u8]) -> Result<Vec<FileOffset>, String> {
     match offsets.is_empty() {
         true => Err("it has no line with a topic, a partition and an offset".to_owned()),
         false => Ok(offsets),
-    }
-}
-
-/// Decodes UTF-8 and, with a byte order mark, UTF-16.
-fn decode(bytes: &[u8]) -> Option<String> {
-    let units = |bytes: &[u8], read: fn([u8; 2]) -> u16| {
-        bytes.chunks(2).map(|unit| Some(read(unit.try_into().ok()?))).collect::<Option<Vec<u16>>>()
-    };
-    match bytes {
-        [0xff, 0xfe, rest @ ..] => String::from_utf16(&units(rest, u16::from_le_bytes)?).ok(),
-        [0xfe, 0xff, rest @ ..] => String::from_utf16(&units(rest, u16::from_be_bytes)?).ok(),
-        [0xef, 0xbb, 0xbf, rest @ ..] | rest => std::str::from_utf8(rest).ok().map(str::to_owned),
     }
 }
 

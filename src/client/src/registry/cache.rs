@@ -1,0 +1,38 @@
+//! What was built from the schemas that records name.
+
+use std::collections::BTreeMap;
+
+use milena_runtime::{Runtime, Shared};
+
+use super::{RegistryError, SchemaId};
+
+const ENTRIES_MAX: usize = 1000;
+
+/// An id never changes its schema, so entries do not expire. Clones share them.
+#[derive(Clone)]
+pub(super) struct Cache<T>(Shared<BTreeMap<SchemaId, T>>);
+
+impl<T: Clone + Send> Cache<T> {
+    pub fn new(runtime: &Runtime) -> Cache<T> {
+        Cache(runtime.shared(BTreeMap::new()))
+    }
+
+    pub async fn get_or(
+        &self,
+        id: SchemaId,
+        load: impl Future<Output = Result<T, RegistryError>>,
+    ) -> Result<T, RegistryError> {
+        if let Some(known) = self.0.with_now(|entries| entries.get(&id).cloned()) {
+            return Ok(known);
+        }
+        let loaded = load.await?;
+        self.0.with_now(|entries| {
+            if entries.len() >= ENTRIES_MAX {
+                // the lowest id is the oldest schema
+                entries.pop_first();
+            }
+            entries.insert(id, loaded.clone());
+        });
+        Ok(loaded)
+    }
+}

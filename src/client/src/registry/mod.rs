@@ -1,0 +1,32 @@
+//! A client of a Schema Registry, Milena's or Confluent's, and serialisers for serde types. It needs the cargo
+//! feature `registry`.
+//!
+//! ```no_run
+//! use milena_client::registry::{Deserializer, Format, Registry, SchemaSource, Serializer};
+//!
+//! #[derive(serde::Serialize, serde::Deserialize)]
+//! struct Order {
+//!     id: i64,
+//! }
+//!
+//! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
+//! let registry = Registry::new(&milena_host::current(), "http://localhost:8081".parse()?);
+//! let schema = r#"{"type": "record", "name": "Order", "fields": [{"name": "id", "type": "long"}]}"#;
+//! let serializer = Serializer::register(&registry, "orders-value", &SchemaSource::new(Format::Avro, schema)).await?;
+//! let value = serializer.serialize(&Order { id: 7 })?; // the value of a `ProducerRecord`
+//!
+//! let order: Order = Deserializer::new(&registry).deserialize(&value).await?;
+//! # Ok(())
+//! # }
+//! ```
+
+mod cache;
+mod error;
+mod rest;
+mod serializer;
+
+pub use error::RegistryError;
+pub use milena_http::{InvalidUrl, Url};
+pub use milena_schema::{Format, Level, Policy, Schema, SchemaId};
+pub use rest::{Reference, Registry, SchemaSource, SubjectVersion, Version};
+pub use serializer::{Deserializer, RecordPart, Serializer};

@@ -1,0 +1,65 @@
+//! `milena consume --decode`: turns keys and values that name a schema into JSON.
+
+use std::collections::BTreeSet;
+
+use milena_client::Record;
+use milena_client::registry::{RecordPart, Registry, RegistryError, SchemaId};
+use milena_types::PartitionIndex;
+
+use crate::command::{Problem, schema};
+use crate::output;
+
+/// How many unusable ids are remembered. Binary data can look like any id.
+const UNUSABLE_MAX: usize = 100_000;
+const WARNINGS_MAX: u64 = 10;
+
+/// A key or value as JSON text.
+pub struct Decoded {
+    pub id: SchemaId,
+    pub json: String,
+}
+
+pub struct Decoder {
+    registry: Registry,
+    unusable: BTreeSet<SchemaId>,
+    warnings: u64,
+}
+
+impl Decoder {
+    pub fn new(registry: Registry) -> Decoder {
+        Decoder { registry, unusable: BTreeSet::new(), warnings: 0 }
+    }
+
+    /// `None` if the data is to be shown as it is. Fails only if the registry cannot be asked.
+    pub async fn decode(
+        &mut self,
+        partition: PartitionIndex,
+        record: &Record,
+        part: RecordPart,
+    ) -> Result<Option<Decoded>, Problem> {
+        let (name, data) =
+            if part == RecordPart::Key { ("key", &record.key) } else { ("value", &record.value) };
+        let framed = data.as_deref().and_then(|data| part.split(data, &record.headers));
+        let Some((id, payload)) = framed.filter(|(id, _)| !self.unusable.contains(id)) else {
+            return Ok(None);
+        };
+        let reason = match self.registry.schema(id).await.map(|schema| schema.decode(&payload)) {
+            Ok(Ok(json)) => return Ok(Some(Decoded { id, json })),
+            Ok(Err(error)) => error.to_string(),
+            Err(error @ (RegistryError::Refused { code: 40401..=40403, .. } | RegistryError::Schema(_))) => {
+                if self.unusable.len() < UNUSABLE_MAX {
+                    self.unusable.insert(id);
+                }
+                error.to_string()
+            }
+            Err(error) => return Err(schema::explain(&error)),
+        };
+        self.warnings += 1;
+        if self.warnings <= WARNINGS_MAX {
+            let last = if self.warnings == WARNINGS_MAX { "; further cases are not reported" } else { "" };
+            let place = format!("offset {} of partition {partition}", record.offset);
+            output::problem(format!("cannot decode the {name} at {place} with schema {id}: {reason}{last}"));
+        }
+        Ok(None)
+    }
+}

@@ -1,0 +1,266 @@
+//! `milena schema`: registers, lists, shows, checks, compares and deletes the schemas of a registry.
+
+mod diff;
+mod file;
+
+use std::error::Error;
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+use milena_client::registry::{Registry, RegistryError, SchemaId, SchemaSource, SubjectVersion, Version};
+use milena_runtime::Runtime;
+use serde_json::json;
+
+use self::file::FileOptions;
+use super::Problem;
+use crate::output;
+
+type Outcome<T = ()> = Result<T, Box<dyn Error + Send + Sync>>;
+
+/// Where commands look for a registry.
+pub const DEFAULT_URL: &str = "http://127.0.0.1:8081";
+
+/// Manage the schemas of a Schema Registry.
+#[derive(Args)]
+#[command(after_help = "\
+Examples:
+  milena schema register orders-value order.avsc
+  milena schema check orders-value order.avsc       exits with 1 if the registry would refuse it
+  milena schema diff orders-value                   the latest version and the one before it
+  milena schema register orders-value order.proto --reference money.proto=money@2")]
+pub struct Schema {
+    #[command(subcommand)]
+    action: Action,
+    /// The registry: http://[NAME:PASSWORD@]HOST:PORT
+    #[arg(long, short = 'r', global = true, value_name = "URL", default_value = DEFAULT_URL)]
+    registry: String,
+    /// Print JSON
+    #[arg(long, global = true)]
+    json: bool,
+}
+
+#[derive(Subcommand)]
+enum Action {
+    /// Add a schema as the next version of a subject
+    Register(Candidate),
+    /// List the subjects with their latest version, or the versions of one subject
+    List {
+        /// The subject
+        subject: Option<String>,
+    },
+    /// Print a schema
+    Show {
+        /// The subject
+        #[arg(required_unless_present = "id")]
+        subject: Option<String>,
+        /// A number, or latest
+        #[arg(default_value = "latest", value_parser = parse_version)]
+        version: Version,
+        /// The schema with this id
+        #[arg(long, conflicts_with = "subject")]
+        id: Option<i32>,
+    },
+    /// Test whether a schema may be the next version of a subject; exits with 1 if not
+    Check(Candidate),
+    /// Show what differs between two versions, or a version and a file, and which readers that breaks
+    Diff(diff::Diff),
+    /// Delete a subject or one of its versions; records stay readable
+    Delete {
+        /// The subject
+        subject: String,
+        /// A number, or latest; by default all versions
+        #[arg(value_parser = parse_version)]
+        version: Option<Version>,
+        /// Remove what was deleted before for good; its records may become unreadable
+        #[arg(long)]
+        permanent: bool,
+    },
+}
+
+#[derive(Args)]
+struct Candidate {
+    /// The subject; serialisers use TOPIC-value and TOPIC-key
+    subject: String,
+    /// The schema's file, or - for standard input
+    file: PathBuf,
+    #[command(flatten)]
+    options: FileOptions,
+    /// Have the registry normalise the schema
+    #[arg(long)]
+    normalize: bool,
+}
+
+fn parse_version(text: &str) -> Result<Version, String> {
+    match text.parse() {
+        Ok(number @ 1..) => Ok(Version::Number(number)),
+        _ if text == "latest" => Ok(Version::Latest),
+        _ => Err("expected a version from 1, or latest".to_owned()),
+    }
+}
+
+/// A client of the registry at `url`. Clap does not parse the URL, because its errors would repeat a password.
+pub fn connect(runtime: &Runtime, url: &str) -> Result<Registry, Problem> {
+    Ok(Registry::new(runtime, url.parse().map_err(|error| format!("--registry: {error}"))?))
+}
+
+/// The message for `error`, with advice if no registry answers.
+pub fn explain(error: &RegistryError) -> Problem {
+    match error {
+        RegistryError::Unavailable(_) => format!(
+            "{error}; name the registry with --registry, or start one with \
+             milena serve --set http.listeners=registry://127.0.0.1:8081"
+        ),
+        _ => error.to_string(),
+    }
+}
+
+/// Runs the action.
+pub async fn run(runtime: &Runtime, Schema { action, registry, json }: Schema) -> Result<(), Problem> {
+    let registry = connect(runtime, &registry)?;
+    let outcome = match action {
+        Action::Register(candidate) => {
+            register(&registry.normalizing(candidate.normalize), &candidate, json).await
+        }
+        Action::Check(candidate) => check(&registry.normalizing(candidate.normalize), &candidate, json).await,
+        Action::List { subject } => list(&registry, subject, json).await,
+        Action::Show { subject, version, id } => {
+            show(&registry, &subject.unwrap_or_default(), version, id, json).await
+        }
+        Action::Diff(diff) => diff::run(&registry, diff, json).await,
+        Action::Delete { subject, version, permanent } => {
+            delete(&registry, &subject, version, permanent, json).await
+        }
+    };
+    outcome.map_err(|error| error.downcast_ref().map_or_else(|| error.to_string(), explain))
+}
+
+async fn register(
+    registry: &Registry,
+    Candidate { subject, file, options, .. }: &Candidate,
+    json: bool,
+) -> Outcome {
+    let source = options.read(registry, subject, file).await?;
+    let registered = registry.register(subject, &source).await;
+    if let Err(RegistryError::Refused { status: 409, .. }) = registered
+        && let reasons @ [_, ..] = &reasons(registry, subject, &source).await?[..]
+    {
+        reasons.iter().for_each(output::problem);
+        return Err(format!("the schema is not compatible with {subject}; nothing was registered").into());
+    }
+    let (id, version) = (registered?, registry.look_up(subject, &source).await?.version);
+    match json {
+        true => output::line(json!({ "subject": subject, "version": version, "id": id })),
+        false => print(&format!("the schema is version {version} of {subject} and has id {id}")),
+    };
+    Ok(())
+}
+
+async fn check(
+    registry: &Registry,
+    Candidate { subject, file, options, .. }: &Candidate,
+    json: bool,
+) -> Outcome {
+    let reasons = reasons(registry, subject, &options.read(registry, subject, file).await?).await?;
+    if json {
+        output::line(json!({ "subject": subject, "compatible": reasons.is_empty(), "reasons": reasons }));
+    } else if !reasons.is_empty() {
+        print(&reasons.join("\n"));
+    } else if let Err(RegistryError::Refused { status: 404, .. }) = registry.versions(subject).await {
+        print(&format!("{subject} has no versions; the schema would be its first"));
+    } else {
+        print(&format!("the schema is compatible with {subject}"));
+    }
+    if reasons.is_empty() {
+        Ok(())
+    } else {
+        Err(format!("the schema is not compatible with {subject}").into())
+    }
+}
+
+/// The sentences in the registry's messages, or the whole messages if they have another form.
+async fn reasons(registry: &Registry, subject: &str, source: &SchemaSource) -> Outcome<Vec<String>> {
+    let messages = registry.check(subject, source).await?;
+    let sentences = |message: &String| {
+        let (_, rest) =
+            message.strip_prefix("{errorType:")?.strip_suffix("'}")?.split_once("description:'")?;
+        rest.rsplit_once("', additionalInfo:'")
+            .map(|(description, remedy)| format!("{description}. {remedy}."))
+    };
+    let reasons: Vec<_> = messages.iter().filter_map(sentences).collect();
+    Ok(if reasons.is_empty() { messages } else { reasons })
+}
+
+async fn list(registry: &Registry, subject: Option<String>, json: bool) -> Outcome {
+    let mut found = Vec::new();
+    if let Some(subject) = subject {
+        for version in registry.versions(&subject).await? {
+            found.push(registry.version(&subject, Version::Number(version)).await?);
+        }
+    } else {
+        found = registry.latest_versions().await?;
+    }
+    let found = found.into_iter();
+    if json {
+        output::json_array(found.map(|SubjectVersion { subject, version, id, source, .. }| {
+            json!({ "subject": subject, "version": version, "id": id, "type": source.format })
+        }));
+    } else {
+        let rows = found.map(|each| {
+            vec![each.subject, each.version.to_string(), each.id.to_string(), each.source.format.to_string()]
+        });
+        output::table(&["SUBJECT", "VERSION", "ID", "TYPE"], &rows.collect::<Vec<_>>());
+    }
+    Ok(())
+}
+
+async fn show(registry: &Registry, subject: &str, version: Version, id: Option<i32>, json: bool) -> Outcome {
+    let (version, id, source) = match id {
+        Some(id) => (None, id, registry.source(SchemaId::Id(id)).await?),
+        None => registry
+            .version(subject, version)
+            .await
+            .map(|found| (Some(found.version), found.id, found.source))?,
+    };
+    if json {
+        output::line(json!({
+            "subject": version.map(|_| subject),
+            "version": version,
+            "id": id,
+            "type": source.format,
+            "references": source.references,
+            "schema": source.text,
+        }));
+        return Ok(());
+    }
+    // another registry may hold a schema that Milena cannot parse
+    let text = registry.parse(subject, &source).await.map_or(source.text, |schema| schema.pretty());
+    // a file or a pipe gets the exact text, so that it can be registered again
+    match std::io::IsTerminal::is_terminal(&std::io::stdout()) {
+        true => print(&text),
+        false => output::line(text.trim_end()),
+    };
+    Ok(())
+}
+
+async fn delete(
+    registry: &Registry,
+    subject: &str,
+    version: Option<Version>,
+    permanent: bool,
+    json: bool,
+) -> Outcome {
+    let versions = registry.delete(subject, version, permanent).await?;
+    let numbers = versions.iter().map(i32::to_string).collect::<Vec<_>>().join(", ");
+    let (plural, how) =
+        (if versions.len() == 1 { "" } else { "s" }, if permanent { " permanently" } else { "" });
+    match json {
+        true => output::line(json!({ "subject": subject, "versions": versions, "permanent": permanent })),
+        false => print(&format!("deleted version{plural} {numbers} of {subject}{how}")),
+    };
+    Ok(())
+}
+
+/// Prints lines that contain other people's text.
+fn print(text: &str) -> bool {
+    text.lines().all(|line| output::line(output::printable(line)))
+}
