@@ -93,10 +93,7 @@ impl Printer<'_> {
             }
         }
         self.type_properties(of, &mut object);
-        self.aliases(&of.aliases, &mut object, |alias| match alias.contains('.') || namespace.is_empty() {
-            true => relative(alias, namespace).into(),
-            false => Json::String(format!(".{alias}")),
-        });
+        self.aliases(&of.aliases, &mut object, |alias| relative(alias, namespace).into());
         Ok(Json::Object(object))
     }
 

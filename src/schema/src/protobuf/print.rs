@@ -139,13 +139,14 @@ impl Printer<'_> {
     }
 
     fn assignments(&self, options: &[UninterpretedOption], more: Vec<String>) -> Result<Vec<String>> {
-        let mut all =
-            options.iter().map(assignment).chain(more.into_iter().map(Ok)).collect::<Result<Vec<_>>>()?;
+        let mut all = options.iter().map(assignment).collect::<Result<Vec<_>>>()?;
         if self.style == Style::WithoutExtensions {
             all.retain(|option| !option.starts_with('(') || option.starts_with("(confluent."));
         }
-        Ok(self
-            .ordered(all, |option| option.trim_start_matches('(').split([')', ' ']).next().map(String::from)))
+        let name =
+            |option: &String| option.trim_start_matches('(').split([')', ' ']).next().map(String::from);
+        // `default` and `json_name` stay last, where parsing and printing the text again would put them.
+        Ok([self.ordered(all, name), more].concat())
     }
 
     fn statements(&self, options: &[UninterpretedOption]) -> Result<String> {
