@@ -1,6 +1,8 @@
 //! `milena schema`, the serialisers of `milena-client`, and `milena consume --decode`, on one server.
 
-use milena_client::registry::{Deserializer, Format, Registry, RegistryError, SchemaId, SchemaSource, Serializer, Version};
+use milena_client::registry::{
+    Deserializer, Format, Registry, RegistryError, SchemaId, SchemaSource, Serializer, Version,
+};
 use milena_client::{Client, ClientConfig, Header, Producer, ProducerConfig, ProducerRecord, TopicName};
 use milena_host::{Host, HostOptions};
 use milena_runtime::Runtime;
@@ -26,7 +28,8 @@ enum Size {
 /// Runs `milena schema`, checks its exit code and that it prints `expected`.
 #[track_caller]
 fn schema(url: &str, files: &Scratch, arguments: &str, code: i32, expected: &str) {
-    let output = milena(&["schema", "-r", url]).args(arguments.split(' ')).current_dir(files.path()).output().unwrap();
+    let output =
+        milena(&["schema", "-r", url]).args(arguments.split(' ')).current_dir(files.path()).output().unwrap();
     let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     assert!(output.status.code() == Some(code) && printed.contains(expected), "{arguments}: {printed}");
 }
@@ -63,14 +66,17 @@ async fn write_records(runtime: Runtime, broker: &str, url: &str) {
     assert_eq!(plain.deserialize(&avro).await, Ok(order(7, None)));
     assert_eq!(plain.deserialize(&json).await, Ok(order(7, None)));
     assert_eq!(plain.deserialize::<Order>(b"text").await, Err(RegistryError::NoSchemaId));
-    let newer = Deserializer::with_reader(&registry, registry.schema(SchemaId::Id(3)).await.unwrap()).unwrap();
+    let newer =
+        Deserializer::with_reader(&registry, registry.schema(SchemaId::Id(3)).await.unwrap()).unwrap();
     assert_eq!(sendable(newer.deserialize(&avro)).await, Ok(order(7, Some("none"))));
 
     let client = Client::new(&runtime, vec![broker.parse().unwrap()], ClientConfig::default());
     let producer = Producer::new(&client, ProducerConfig::default());
     let mut records = ["text".into(), avro, json, "\x08\x05".into(), "\0\0\0\0c".into()]
         .map(|value: bytes::Bytes| ProducerRecord::new(TopicName::new("orders").unwrap(), value));
-    records[3].headers.push(Header { key: "__value_schema_id".into(), value: Some("\0\0\0\0\x04\x02\x02".into()) });
+    records[3]
+        .headers
+        .push(Header { key: "__value_schema_id".into(), value: Some("\0\0\0\0\x04\x02\x02".into()) });
     for record in records {
         producer.send(record).await.unwrap().await.unwrap();
     }
@@ -83,7 +89,8 @@ fn sendable<T: Send>(future: T) -> T {
 
 #[test]
 fn schemas_are_managed_and_their_records_are_written_and_decoded() {
-    let settings = ["--set=http.listeners=registry://127.0.0.1:0", "--set=group.initial.rebalance.delay.ms=0"];
+    let settings =
+        ["--set=http.listeners=registry://127.0.0.1:0", "--set=group.initial.rebalance.delay.ms=0"];
     let mut session = Session::with("schemas", &settings);
     let (url, files) = (crate::registry_of(&mut session.server), schema_files());
     let run = |arguments, code, expected| schema(&url, &files, arguments, code, expected);

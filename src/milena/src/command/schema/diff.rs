@@ -43,7 +43,9 @@ pub async fn run(
         (None, None) => match registry.versions(&subject).await?[..] {
             [.., previous, _] => Version::Number(previous),
             _ => {
-                return Err(format!("{subject} has only one version: compare it with a file by --file").into());
+                return Err(
+                    format!("{subject} has only one version: compare it with a file by --file").into()
+                );
             }
         },
     };
