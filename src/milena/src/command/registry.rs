@@ -13,7 +13,7 @@ use super::sources::{self, LocalSources};
 use super::{Bootstrap, Problem, companions};
 use crate::output;
 
-/// The deepest valid JSON Schema needs more than the usual 2 MiB in a development build.
+/// The deepest valid JSON Schema needs more than the usual 2 MiB in an unoptimised build.
 pub const STACK_BYTES: usize = 16 << 20;
 
 /// The options of the registry.
