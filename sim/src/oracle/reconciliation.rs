@@ -165,12 +165,16 @@ mod tests {
     use super::super::history::*;
     use super::*;
 
-    fn is_reported(history: &[OfHeartbeats]) -> bool {
+    fn broken(history: &[OfHeartbeats]) -> Vec<&'static str> {
         let seen = |what: &OfHeartbeats| Observation::Group {
             group: "h0".to_owned(),
             what: OfGroup::Heartbeats(what.clone()),
         };
-        fires(&history.iter().map(seen).collect::<Vec<_>>()).contains(&"reconciliation")
+        fires(&history.iter().map(seen).collect::<Vec<_>>())
+    }
+
+    fn is_reported(history: &[OfHeartbeats]) -> bool {
+        broken(history).contains(&RULE.id)
     }
 
     fn owns(member: &str, asked: u64, epoch: i32) -> OfHeartbeats {
@@ -180,7 +184,7 @@ mod tests {
     #[test]
     fn two_owners_are_reported_unless_one_was_removed() {
         let history = [owns("a", 0, 2), owns("b", 0, 3), owns("b", 9, 3), owns("a", 9, 2)];
-        assert!(is_reported(&history) && !is_reported(&history[..3]));
+        assert!(broken(&history).contains(&"reconciliation") && !is_reported(&history[..3]));
     }
 
     #[test]
