@@ -17,7 +17,8 @@ async function write({ type, topic, schemas, files, value }) {
   const client = connect();
   if (type === "PROTOBUF") {
     const order = orderType(files);
-    const serializer = new sr.ProtobufSerializer(client, VALUE, { autoRegisterSchemas: true });
+    // Go cannot parse the map entries in the text of a descriptor unless it is normalised.
+    const serializer = new sr.ProtobufSerializer(client, VALUE, { autoRegisterSchemas: true, normalizeSchemas: true });
     serializer.registry.add(order);
     return serializer.serialize(topic, pb.fromJson(order, value));
   }
