@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use milena_client::{
-    Assignor, Consumer, ConsumerConfig, ProducerConfig, Transaction, TransactionConfig, TransactionError,
-    TransactionalProducer,
+    Assignor, CommittedOffset, Consumer, ConsumerConfig, ProducerConfig, Transaction, TransactionConfig,
+    TransactionError, TransactionalProducer,
 };
 
 use super::{AGAIN, Actor, INPUT, KEYED, OUTPUT, PRODUCER, REQUEST, number_of};
@@ -134,6 +134,14 @@ async fn process(
     while let Some(batch) = next.take() {
         for record in &batch.records {
             transaction.send(actor.record(number, OUTPUT, Some(number_of(record))).1).await?;
+        }
+        if let Some((member, last)) =
+            consumer.group_metadata().zip(batch.records.last()).filter(|_| actor.one_in(10))
+        {
+            // otherwise only a commit that fails would leave the group with offsets to abort
+            let offsets = [(batch.partition.clone(), CommittedOffset::new(last.offset.next()))].into();
+            transaction.send_offsets(&member, &offsets).await?;
+            return Err(TransactionError::Cancelled);
         }
         if actor.one_in(2) {
             next = actor.runtime.timeout(AGAIN, transaction.consume(consumer)).await.ok().transpose()?;
