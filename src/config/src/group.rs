@@ -53,12 +53,8 @@ pub struct StreamsGroupConfig {
     pub max_size: usize,
     /// `streams.num.standby.replicas`.
     pub num_standby_replicas: usize,
-    /// `streams.num.warmup.replicas`.
-    pub num_warmup_replicas: usize,
     /// `streams.acceptable.recovery.lag`, in records.
     pub acceptable_recovery_lag: i64,
-    /// `streams.rack.aware.assignment.tags`.
-    pub rack_aware_tags: Vec<String>,
 }
 
 /// A way in which the coordinator assigns partitions to the members of a consumer group.
@@ -119,9 +115,7 @@ impl GroupConfig {
                 task_offset_interval: ms("streams.task.offset.interval.ms"),
                 max_size: count("streams.max.size"),
                 num_standby_replicas: count("streams.num.standby.replicas"),
-                num_warmup_replicas: count("streams.num.warmup.replicas"),
                 acceptable_recovery_lag: number("streams.acceptable.recovery.lag"),
-                rack_aware_tags: value(settings, own, "streams.rack.aware.assignment.tags").list().to_vec(),
             },
         }
     }
@@ -165,12 +159,7 @@ fn own_value(own: &BTreeMap<String, String>, name: &str) -> Option<Value> {
     own.get(name).and_then(|text| Value::parse(group_key(name)?, text).ok())
 }
 
-/// The group's value of `name`, otherwise the broker's of `group.NAME`.
-fn value(settings: &Settings, own: &BTreeMap<String, String>, name: &str) -> Value {
-    own_value(own, name).unwrap_or_else(|| settings.value(&format!("group.{name}")))
-}
-
-/// As [`value`], within the broker's limits.
+/// The group's value of `name` within the broker's limits, otherwise the broker's value of `group.NAME`.
 fn number(settings: &Settings, own: &BTreeMap<String, String>, name: &str) -> i64 {
     let limit = |side| limit_key(name, side).map(|key| long(settings, key));
     match own_value(own, name).and_then(|value| value.number()) {

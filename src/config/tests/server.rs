@@ -1,8 +1,12 @@
 //! Tests of whole configuration files: the typed values, or the error message with the line.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use milena_config::{Origin, ServerConfig, broker_keys, own_keys, parse_properties, parse_set, topic_keys};
+use milena_config::{
+    GroupConfig, Origin, ServerConfig, broker_keys, describe_group, own_keys, parse_properties, parse_set,
+    topic_keys,
+};
 use milena_types::NodeId;
 
 fn load(text: &str) -> (ServerConfig, Vec<String>) {
@@ -237,6 +241,8 @@ const SAMPLES: &[&str] = &[
     "0.7",
     "1001",
     "4999",
+    "5001",
+    "45001",
     "100001",
     "8388609",
     "2000000000",
@@ -255,14 +261,22 @@ const SAMPLES: &[&str] = &[
     "org.apache.kafka.common.replica.RackAwareReplicaSelector",
     "registry://:8081",
     "FULL",
+    "range",
+    "disabled",
 ];
 
 #[test]
 fn keys_have_an_effect_if_and_only_if_another_value_changes_the_configuration() {
     let typed = |text: &str| {
         let (mut config, _) = ServerConfig::new(parse_properties(text, "f").unwrap()).ok()?;
+        // the limits for groups show only in groups with settings of their own
+        let groups = ["", "0", "1", "2000000000"].map(|value| {
+            let all = describe_group(&config.settings, &BTreeMap::new());
+            let own = all.iter().map(|key| (key.name.to_string(), value.to_owned())).collect();
+            GroupConfig::new(&config.settings, &own)
+        });
         config.settings = Default::default();
-        Some(config)
+        Some((config, groups))
     };
     // other settings that a key needs to have an effect
     let beside = |name: &str| match name {
@@ -278,7 +292,12 @@ fn keys_have_an_effect_if_and_only_if_another_value_changes_the_configuration() 
         _ => "",
     };
     // used before or after `ServerConfig` is built, or only checked against other settings
-    const ELSEWHERE: [&str; 3] = ["config.providers", "cordoned.log.dirs", "listener.security.protocol.map"];
+    const ELSEWHERE: [&str; 4] = [
+        "config.providers",
+        "cordoned.log.dirs",
+        "group.coordinator.rebalance.protocols",
+        "listener.security.protocol.map",
+    ];
     let mut wrong = Vec::new();
     for key in broker_keys().chain(own_keys()).filter(|key| !ELSEWHERE.contains(&key.name())) {
         let beside = beside(key.name());

@@ -95,7 +95,8 @@ pub(super) static KEYS: &[Key] = &[
     .internal(),
     key("group.share.record.lock.duration.ms", Kind::Int, Text("30000"), Between(1000, 3_600_000)),
     key("group.share.session.timeout.ms", Kind::Int, Text("45000"), AtLeast(1)),
-    key("group.streams.acceptable.recovery.lag", Kind::Long, Text("10000"), AtLeast(0)).internal(),
+    key("group.streams.acceptable.recovery.lag", Kind::Long, Text("10000"), AtLeast(0)).internal()
+        .supported("The lag, in records, up to which members of a streams group count their state as current."),
     key("group.streams.assignment.interval.ms", Kind::Int, Text("1000"), AtLeast(0))
         .supported("The shortest time between two target assignments of a streams group, in milliseconds."),
     key("group.streams.assignor.offload.enable", Kind::Boolean, Text("true"), Any).internal(),
@@ -121,14 +122,16 @@ pub(super) static KEYS: &[Key] = &[
         .supported("The lowest streams.heartbeat.interval.ms that a group can have."),
     key("group.streams.min.session.timeout.ms", Kind::Int, Text("45000"), AtLeast(1))
         .supported("The lowest streams.session.timeout.ms that a group can have."),
-    key("group.streams.min.task.offset.interval.ms", Kind::Int, Text("15000"), AtLeast(1)).internal(),
+    key("group.streams.min.task.offset.interval.ms", Kind::Int, Text("15000"), AtLeast(1)).internal()
+        .supported("The lowest streams.task.offset.interval.ms that a group can have."),
     key("group.streams.num.standby.replicas", Kind::Int, Text("0"), AtLeast(0))
         .supported("The number of standby replicas of each stateful task of a streams group."),
     key("group.streams.num.warmup.replicas", Kind::Int, Text("2"), AtLeast(0)).internal(),
     key("group.streams.rack.aware.assignment.tags", Kind::List, Text(""), Items),
     key("group.streams.session.timeout.ms", Kind::Int, Text("45000"), AtLeast(1))
         .supported("A member of a streams group is removed after this many milliseconds without a heartbeat."),
-    key("group.streams.task.offset.interval.ms", Kind::Int, Text("60000"), AtLeast(1)).internal(),
+    key("group.streams.task.offset.interval.ms", Kind::Int, Text("60000"), AtLeast(1)).internal()
+        .supported("How often the members of a streams group report the offsets of their tasks, in milliseconds."),
     key("group.streams.topology.description.plugin.class", Kind::Class, Null, Any),
     key("offset.metadata.max.bytes", Kind::Int, Text("4096"), Any)
         .supported("The longest text that a client can store with a committed offset, in bytes."),
