@@ -11,7 +11,7 @@ use milena_broker::BrokerService;
 use milena_rpc::{Call, Reply, Request, Service};
 use milena_runtime::{BoxFuture, Runtime};
 use milena_sim::{World, run};
-use milena_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
+use milena_types::{ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 use milena_wire::messages::fetch_request::{FetchPartition, FetchRequest};
 use milena_wire::messages::fetch_response::{
     EpochEndOffset, FetchResponse, FetchableTopicResponse, PartitionData,
@@ -92,6 +92,15 @@ impl FaultyLeader {
         }
     }
 
+    fn error_code(&self) -> i16 {
+        match self.below(12) {
+            0 => self.below(200) as i16 - 50,
+            // the only code that makes a follower change its log
+            1 => ErrorCode::OffsetOutOfRange.code(),
+            _ => 0,
+        }
+    }
+
     fn answer(&self, fetch: &FetchRequest) -> FetchResponse {
         let topic = |topic: &milena_wire::messages::fetch_request::FetchTopic| FetchableTopicResponse {
             topic: topic.topic.clone(),
@@ -119,7 +128,7 @@ impl FaultyLeader {
         };
         PartitionData {
             partition_index: asked.partition,
-            error_code: if self.below(6) == 0 { self.below(200) as i16 - 50 } else { 0 },
+            error_code: self.error_code(),
             high_watermark: self.offset(from),
             last_stable_offset: self.offset(from),
             log_start_offset: self.offset(from),
