@@ -1,10 +1,11 @@
 //! `cargo xtask check`: the checks that every change must pass. Stops at the first failure.
 
+use std::ffi::OsStr;
 use std::path::Path;
 use std::process::{Command, ExitCode};
 use std::time::Instant;
 
-use crate::{codegen, tidy};
+use crate::{codegen, test, tidy};
 
 /// The number of seeds of a check. The first seed depends on the number of commits and is printed.
 const SEEDS: u64 = 64;
@@ -14,26 +15,48 @@ type Step = fn(&Path) -> Result<(), String>;
 /// Runs every step and stops at the first failure. Without `tests`, the tests are skipped.
 pub fn run(root: &Path, tests: bool) -> ExitCode {
     let started = Instant::now();
-    let steps: [(&str, Step); 7] = [
+    let first: [(&str, Step); 4] = [
         ("format", |root| cargo(root, &["fmt", "--all", "--check"])),
         ("tidy", tidy_step),
         ("codegen", |root| codegen::run(root, true)),
-        ("clippy", |root| cargo(root, &["clippy", "--workspace", "--all-targets", "--", "-D", "warnings"])),
-        ("fuzz", fuzz_step),
-        ("tests", |root| cargo(root, &["test", "--workspace"])),
-        ("seeds", seeds_step),
+        ("build", |root| test::install().and_then(|()| cargo(root, &["test", "--workspace", "--no-run"]))),
     ];
-    for (name, step) in steps.into_iter().filter(|(name, _)| tests || *name != "tests") {
-        let began = Instant::now();
-        println!("== {name}");
-        if let Err(problem) = step(root) {
-            eprintln!("== {name}: FAILED: {problem}");
-            return ExitCode::FAILURE;
-        }
-        println!("== {name}: passed in {:.1} s", began.elapsed().as_secs_f64());
+    // the seeds come first, so that the tests get past cargo's lock before clippy takes it
+    let beside_tests: [(&str, Step); 3] =
+        [("seeds", seeds_step), ("clippy", clippy_step), ("fuzz", fuzz_step)];
+    // the tests of real processes mostly wait, which leaves a core to the other steps
+    let passed = passes(root, &first)
+        && std::thread::scope(|scope| {
+            let others = scope.spawn(|| passes(root, &beside_tests));
+            let tested = !tests || passes(root, &[("tests", test::run)]);
+            others.join().is_ok_and(|passed| passed && tested)
+        });
+    if !passed {
+        return ExitCode::FAILURE;
     }
     println!("== all passed in {:.0} s", started.elapsed().as_secs_f64());
     ExitCode::SUCCESS
+}
+
+fn passes(root: &Path, steps: &[(&str, Step)]) -> bool {
+    steps.iter().all(|(name, step)| {
+        let began = Instant::now();
+        println!("== {name}");
+        let result = step(root);
+        match &result {
+            Ok(()) => println!("== {name}: passed in {:.1} s", began.elapsed().as_secs_f64()),
+            Err(problem) => eprintln!("== {name}: FAILED: {problem}"),
+        }
+        result.is_ok()
+    })
+}
+
+fn clippy_step(root: &Path) -> Result<(), String> {
+    beside_tests(
+        root,
+        env!("CARGO"),
+        &["clippy", "--quiet", "--workspace", "--all-targets", "--", "-D", "warnings"],
+    )
 }
 
 /// Runs only the tidy checks.
@@ -48,10 +71,12 @@ pub fn tidy_step(root: &Path) -> Result<(), String> {
 /// Checks that the comparison with `kafka-protocol` compiles. It is in a separate workspace, which the other
 /// steps do not build.
 fn fuzz_step(root: &Path) -> Result<(), String> {
-    cargo(
+    beside_tests(
         root,
+        env!("CARGO"),
         &[
             "check",
+            "--quiet",
             "--locked",
             "--manifest-path",
             "fuzz/Cargo.toml",
@@ -75,24 +100,24 @@ fn seeds_step(root: &Path) -> Result<(), String> {
     let commits: u64 = String::from_utf8_lossy(&commits.stdout).trim().parse().unwrap_or(0);
     let from = commits * SEEDS;
     println!("seeds {from} to {}", from + SEEDS - 1);
-    let sim = |arguments: &[&str]| {
-        let run = ["run", "--quiet", "-p", "milena-sim", "--bin", "sim", "--"];
-        cargo(root, &[&run, arguments].concat())
-    };
+    // built with the tests. `cargo run` would build it again, with other features of its dependencies
+    let program = std::env::current_exe().map_err(|error| error.to_string())?.with_file_name("sim");
+    let sim = |arguments: &[&str]| beside_tests(root, &program, arguments);
     sim(&["run", "--from", &from.to_string(), "--seeds", &SEEDS.to_string()])?;
     sim(&["oracles", "--check"])?;
     sim(&["museum", "--check", "--at-most", "0"])
 }
 
 fn cargo(root: &Path, arguments: &[&str]) -> Result<(), String> {
-    let status = Command::new(env!("CARGO"))
-        .args(arguments)
-        .current_dir(root)
-        .status()
-        .map_err(|error| format!("cargo: {error}"))?;
-    if status.success() {
-        Ok(())
-    } else {
-        Err(format!("`cargo {}` ended with {status}", arguments.join(" ")))
-    }
+    finish(Command::new(env!("CARGO")).args(arguments).current_dir(root))
+}
+
+/// Runs a program at a low priority, so that no test misses a timeout because of it.
+fn beside_tests(root: &Path, program: impl AsRef<OsStr>, arguments: &[&str]) -> Result<(), String> {
+    finish(Command::new("nice").arg(program).args(arguments).current_dir(root))
+}
+
+fn finish(command: &mut Command) -> Result<(), String> {
+    let status = command.status().map_err(|error| format!("{command:?}: {error}"))?;
+    if status.success() { Ok(()) } else { Err(format!("{command:?} ended with {status}")) }
 }

@@ -18,7 +18,7 @@ pub fn run(root: &Path) -> Result<(), String> {
 }
 
 /// Installs missing programs with apt-get, if the system has it.
-fn install() -> Result<(), String> {
+pub fn install() -> Result<(), String> {
     let missing: Vec<(&str, &str)> = PROGRAMS.into_iter().filter(|(program, _)| !is_there(program)).collect();
     if missing.is_empty() {
         return Ok(());
