@@ -58,7 +58,10 @@ impl Consumer {
         let (mut assigned, revoking): (BTreeMap<Partition, i32>, _) =
             current.assigned.iter().partition(|(partition, _)| wanted.contains(partition));
         if report.may_own_any(&revoking) {
-            return Current { state: State::Unrevoked, assigned, revoking, ..*current };
+            // the epoch rises with each release, so that late commits for the released partitions are refused
+            let raised = current.epoch.saturating_add(i32::from(!current.revoking.is_empty()));
+            let epoch = raised.min(self.assignment_epoch - 1).max(current.epoch);
+            return Current { epoch, state: State::Unrevoked, assigned, revoking, ..*current };
         }
         let mut state = State::Stable;
         for partition in wanted {
