@@ -5,7 +5,7 @@ use milena_wire::Str;
 use milena_wire::messages::describe_transactions_response as described;
 use milena_wire::messages::list_transactions_request::ListTransactionsRequest;
 use milena_wire::messages::list_transactions_response::{ListTransactionsResponse, TransactionState};
-use regex::{Regex, RegexBuilder};
+use regex::bytes::{Regex, RegexBuilder};
 
 use crate::partitions::Partitions;
 use crate::status::Status;
@@ -57,7 +57,7 @@ pub(crate) fn list<'a>(
         (ids.is_empty() || ids.contains(&state.producer_id.0))
             && (names.is_empty() || names.iter().any(|name| **name == *state.status.name()))
             && (request.duration_filter < 0 || age_ms > request.duration_filter)
-            && pattern.as_ref().is_none_or(|pattern| pattern.is_match(id))
+            && pattern.as_ref().is_none_or(|pattern| pattern.is_match(id.as_bytes()))
     };
     let listed = states.filter(is_selected).map(|(id, state)| TransactionState {
         transactional_id: id.clone(),
@@ -78,7 +78,17 @@ fn pattern(pattern: &str) -> Result<Option<Regex>, regex::Error> {
     if pattern.is_empty() {
         return Ok(None);
     }
+    // no limit covers the case folding of Unicode classes, so case is ignored for ASCII only. RE2 lacks the flags that
+    // would get around this
+    let of_group = |group| str::chars(group).take_while(|flag| flag.is_ascii_alphabetic() || *flag == '-');
+    let flags: String = pattern.split("(?").skip(1).flat_map(of_group).collect();
+    if flags.contains(['u', 'x']) {
+        return Err(regex::Error::Syntax("the flags u and x are not supported".to_owned()));
+    }
+    let build = |text: &str| {
+        RegexBuilder::new(text).unicode(!flags.contains('i')).size_limit(PATTERN_BYTES_MAX).build()
+    };
     // an invalid pattern must not become valid between the parentheses
-    RegexBuilder::new(pattern).size_limit(PATTERN_BYTES_MAX).build()?;
-    RegexBuilder::new(&format!(r"\A(?:{pattern})\z")).size_limit(PATTERN_BYTES_MAX).build().map(Some)
+    build(pattern)?;
+    build(&format!(r"\A(?:{pattern})\z")).map(Some)
 }

@@ -54,6 +54,11 @@ pub(super) fn compile(pattern: &str) -> Result<Compiled, String> {
         return Err(format!("it is longer than {PATTERN_BYTES_MAX} bytes"));
     }
     let pattern = translated(pattern);
+    // RE2 has neither flag. With them, Unicode classes could be case-folded, which no limit covers
+    let flags = |group| str::chars(group).take_while(|flag| flag.is_ascii_alphabetic() || *flag == '-');
+    if pattern.split("(?").skip(1).flat_map(flags).any(|flag| matches!(flag, 'u' | 'x')) {
+        return Err("the flags u and x are not supported".to_owned());
+    }
     for size in SIZES {
         let build = |text: &str| RegexBuilder::new(text).unicode(false).octal(true).size_limit(size).build();
         // `a)(b` would be valid between the anchors
@@ -237,6 +242,7 @@ mod tests {
             ("[", "unclosed character class"),
             ("a)(b", "unopened group"),
             ("(?!a).*", "look-around"),
+            (r"(?iu)\p{Any}", "the flags u and x"),
             ("((a{100}){100}){100}", "it needs more than 524288 bytes"),
             (&"a".repeat(PATTERN_BYTES_MAX + 1), "it is longer than 16384 bytes"),
         ] {

@@ -51,6 +51,8 @@ fn a_pattern_must_match_the_whole_id() {
         ("(?i)PAY-1", "pay-1"),
         ("x|pay-1", "pay-1"),
         ("\\pL1", "é1"),
+        ("(?i)\\p{Any}1", "INVALID_REGULAR_EXPRESSION"),
+        ("(?iu)é1", "INVALID_REGULAR_EXPRESSION"),
         ("[", "INVALID_REGULAR_EXPRESSION"),
         (")(", "INVALID_REGULAR_EXPRESSION"),
         ("(((a{999}){999}){999})", "INVALID_REGULAR_EXPRESSION"),
