@@ -292,7 +292,7 @@ impl Member<'_> {
         let version = self.version(ApiKey::OffsetFetch);
         let committed = vec![(0, 5, "note".to_owned())];
         let unknown = (7, -1, String::new());
-        let some = self.fetched(version, Some(vec![0, 7])).await;
+        let some = self.fetched(version, Some(vec![0, 7, 0])).await;
         assert_eq!(some, [committed.clone(), vec![unknown]].concat(), "OffsetFetch version {version}");
         if version >= 2 {
             assert_eq!(self.fetched(version, None).await, committed, "OffsetFetch version {version}");

@@ -51,6 +51,7 @@ fn every_version_of_the_apis_for_transactions() {
         }
         back_to_back(&client).await;
         write_markers(&client).await;
+        write_too_many_markers(&client).await;
     });
 }
 
@@ -220,4 +221,17 @@ async fn write_markers(client: &RpcClient) {
         };
         assert_eq!(codes, [0, missing], "version {version}");
     }
+}
+
+/// Only the first 10,000 markers of a request are tried.
+async fn write_too_many_markers(client: &RpcClient) {
+    let partition_indexes = (0..10_001).collect();
+    let topic =
+        WritableTxnMarkerTopic { name: Str::from("missing"), partition_indexes, ..Default::default() };
+    let marker = WritableTxnMarker { topics: vec![topic], ..Default::default() };
+    let request = WriteTxnMarkersRequest { markers: vec![marker], ..Default::default() };
+    let reply = client.call(&request).await.expect(ANSWERED);
+    let last_two = reply.markers[0].topics[0].partitions[9_999..].iter().map(|result| result.error_code);
+    let expected = [ErrorCode::UnknownTopicOrPartition, ErrorCode::RequestTimedOut].map(ErrorCode::code);
+    assert_eq!(last_two.collect::<Vec<_>>(), expected);
 }

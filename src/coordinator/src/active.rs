@@ -9,7 +9,7 @@ use milena_probe::{always, sometimes};
 use milena_runtime::sync::oneshot;
 use milena_types::{ErrorCode, Instant, Offset};
 
-use crate::batches::{Batches, SHARED_BYTES_MAX, check_size};
+use crate::batches::{Batches, DECISION_BYTES_MAX, SHARED_BYTES_MAX, check_size, size_of_all};
 use crate::inbox::Call;
 use crate::load::Loaded;
 use crate::log::{Log, LogError};
@@ -198,9 +198,17 @@ impl<R: Rules> Active<R> {
     }
 
     fn encode(&self, records: &[Record<R>], is_atomic: bool) -> Result<Vec<Entry>, String> {
-        let entries = records.iter().map(|record| self.rules.encode(record));
-        let entries: Vec<Entry> = entries.collect::<Result<_, _>>()?;
-        check_size(&entries, is_atomic).map_err(|_| "its records are too large for a batch".to_owned())?;
+        let too_large = || "its records are too large for a batch".to_owned();
+        let (mut entries, mut bytes) = (Vec::new(), 0);
+        for record in records {
+            entries.push(self.rules.encode(record)?);
+            bytes += size_of_all(&entries[entries.len() - 1..]);
+            // each record repeats its key, so the records can be thousands of times larger than the request
+            if is_atomic && bytes > DECISION_BYTES_MAX {
+                return Err(too_large());
+            }
+        }
+        check_size(&entries, is_atomic).map_err(|_| too_large())?;
         Ok(entries)
     }
 

@@ -127,7 +127,7 @@ fn producer_of(entry: &Entry) -> Option<Producer> {
     }
 }
 
-fn size_of_all(entries: &[Entry]) -> usize {
+pub(crate) fn size_of_all(entries: &[Entry]) -> usize {
     let size_of = |entry: &Entry| match entry {
         Entry::Plain(record) | Entry::Transactional(_, record) => {
             record.key.len() + record.value.as_ref().map_or(0, |value| value.len()) + RECORD_OVERHEAD_MAX

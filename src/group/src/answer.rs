@@ -112,7 +112,7 @@ impl Groups {
             // new members have no id, and so create the group
             Err(ErrorCode::UnknownMemberId)
         } else {
-            Ok(())
+            self.check_room(&request.group_id)
         }
     }
 
@@ -189,7 +189,7 @@ impl Groups {
         outcome: &mut GroupsOutcome,
     ) -> OffsetCommitResponse {
         if !self.groups.contains_key(&request.group_id) {
-            if let Err(code) = check_new_group(request, version) {
+            if let Err(code) = check_new_group(request, version).and(self.check_room(&request.group_id)) {
                 return refused_commit(request, code);
             }
             let mut turn = Turn {
@@ -219,7 +219,8 @@ impl Groups {
         outcome: &mut GroupsOutcome,
     ) -> OffsetCommitResponse {
         if !self.groups.contains_key(&request.group_id) {
-            if let Err(code) = check_new_transactional_group(request) {
+            if let Err(code) = check_new_transactional_group(request).and(self.check_room(&request.group_id))
+            {
                 return refused_commit(request, code);
             }
             let mut turn = Turn {

@@ -9,7 +9,6 @@ use milena_wire::messages::offset_commit_value::OffsetCommitValue;
 use crate::Record;
 use crate::classic::Classic;
 use crate::foreign::{Subject, TypedRecord};
-use crate::group::Group;
 use crate::groups::Groups;
 use crate::offsets::{Committed, from_legacy};
 use crate::typed::Typed;
@@ -117,14 +116,5 @@ impl Groups {
                 self.forget_if_unused(&group_id);
             }
         }
-    }
-
-    /// The group, which is created if it does not exist.
-    pub(crate) fn group_mut(&mut self, group_id: &Str) -> &mut Group {
-        if !self.groups.contains_key(group_id) {
-            let group_id = group_id.detached();
-            self.groups.insert(group_id.clone(), Box::new(Group::new(group_id)));
-        }
-        self.groups.get_mut(group_id).expect("the group was created")
     }
 }

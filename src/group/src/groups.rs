@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use milena_machine::{Decide, Now, Outcome};
 use milena_probe::expensive;
-use milena_types::{Instant, Offset, ProducerId};
+use milena_types::{ErrorCode, Instant, Offset, ProducerId};
 use milena_wire::Str;
 
 use crate::classic::NEVER;
@@ -19,6 +19,13 @@ const CHECKED_GROUPS_MAX: usize = 1000;
 
 /// The most records of one check of expired offsets.
 pub(crate) const EXPIRED_RECORDS_MAX: usize = 10_000;
+
+/// How much of [`Groups::group_bytes`] requests may use up: about 60,000 groups with ids of usual length. A log with
+/// more groups is loaded whole.
+const GROUP_BYTES_MAX: usize = 32 * 1024 * 1024;
+
+/// About the memory of an empty group without its id.
+const EMPTY_GROUP_BYTES: usize = 512;
 
 /// The pause between two parts of a check.
 const PAUSE: Duration = Duration::from_nanos(1);
@@ -39,6 +46,8 @@ pub struct Groups {
     /// Whether the log is loaded.
     pub(crate) is_active: bool,
     pub(crate) groups: BTreeMap<Str, Box<Group>>,
+    /// The memory that the groups would take if they were empty.
+    group_bytes: usize,
     /// The groups in the order in which their deadlines must be checked.
     deadlines: BTreeSet<(Instant, Str)>,
     /// The offsets that each open transaction changes.
@@ -61,6 +70,7 @@ impl Groups {
             empty_cluster,
             is_active: false,
             groups: BTreeMap::new(),
+            group_bytes: 0,
             deadlines: BTreeSet::new(),
             transactions: BTreeMap::new(),
             expiry_at: NEVER,
@@ -178,11 +188,40 @@ impl Groups {
         }
     }
 
+    /// Checks that the group exists, or that there is room for it.
+    pub(crate) fn check_room(&self, group_id: &Str) -> Result<(), ErrorCode> {
+        let has_room = self.group_bytes + empty_bytes(group_id) <= GROUP_BYTES_MAX;
+        if has_room || self.groups.contains_key(group_id) {
+            Ok(())
+        } else {
+            Err(ErrorCode::GroupMaxSizeReached)
+        }
+    }
+
+    /// Creates the group of a new member if it does not exist. The error has a message for the client.
+    pub(crate) fn create_for_member(&mut self, group_id: &Str) -> Result<(), (ErrorCode, String)> {
+        self.check_room(group_id)
+            .map_err(|code| (code, "The coordinator has too many groups.".to_owned()))?;
+        self.group_mut(group_id);
+        Ok(())
+    }
+
+    /// The group, which is created if it does not exist.
+    pub(crate) fn group_mut(&mut self, group_id: &Str) -> &mut Group {
+        if !self.groups.contains_key(group_id) {
+            let group_id = group_id.detached();
+            self.group_bytes += empty_bytes(&group_id);
+            self.groups.insert(group_id.clone(), Box::new(Group::new(group_id)));
+        }
+        self.groups.get_mut(group_id).expect("the group was created")
+    }
+
     /// Removes a group of which nothing is left.
     pub(crate) fn forget_if_unused(&mut self, group_id: &Str) {
         if self.groups.get(group_id).is_some_and(|group| group.is_unused())
             && let Some(group) = self.groups.remove(group_id)
         {
+            self.group_bytes -= empty_bytes(&group.id);
             self.deadlines.remove(&(group.listed_at, group.id));
         }
     }
@@ -223,6 +262,10 @@ impl Groups {
         }
         self.expiry_at = now.monotonic.after(self.settings.offsets_retention_check_interval);
     }
+}
+
+fn empty_bytes(group_id: &Str) -> usize {
+    EMPTY_GROUP_BYTES + group_id.len()
 }
 
 /// Corrects the entry of `group` in the index of deadlines.

@@ -1,6 +1,7 @@
 //! OffsetFetch: the committed offsets of groups. Each group is passed on to its coordinator. Before version 8 a request
 //! names one group, whose offsets are at the top of the response.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use milena_group::{Reply as GroupReply, Request as GroupRequest};
@@ -37,10 +38,13 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
     let (ticket, version, require_stable) = (request.ticket(), request.version, asked.require_stable);
     let snapshot = broker.snapshot().await;
     let mut answers = Vec::new();
-    for mut group in groups(asked, version) {
+    let mut seen = BTreeSet::new();
+    // each group and partition is answered once, so that a small request cannot cause a large response
+    for mut group in groups(asked, version).into_iter().filter(|group| seen.insert(group.group_id.clone())) {
         let mut refused = Vec::new();
         if let Some(topics) = &mut group.topics {
             topics.retain_mut(|topic| resolve(&snapshot, topic, version, &mut refused));
+            remove_repeated_partitions(topics);
         }
         // before version 2, an error needs the partitions
         let named = if version < GROUP_ERROR_SINCE { group.topics.clone() } else { None };
@@ -66,6 +70,13 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
         }
         Reply::of(ticket, &response(groups, version))
     })
+}
+
+fn remove_repeated_partitions(topics: &mut [OffsetFetchRequestTopics]) {
+    let mut seen = BTreeSet::new();
+    for topic in topics {
+        topic.partition_indexes.retain(|index| seen.insert((topic.name.clone(), *index)));
+    }
 }
 
 /// The groups of a request of any version.

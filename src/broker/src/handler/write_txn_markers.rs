@@ -22,6 +22,10 @@ use crate::coordinators::marker_sender::new_marker;
 /// hold up the others.
 const COMMIT_WAIT: Duration = Duration::from_millis(500);
 
+/// The most markers of one request that are written, since each takes a task. The others time out, and the
+/// coordinator sends them again.
+const WRITES_MAX: usize = 10_000;
+
 /// Writes all markers at the same time, and answers when they are committed.
 pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
     let asked: WriteTxnMarkersRequest = match request.decode() {
@@ -29,7 +33,8 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
         Err(error) => return undecodable(&error),
     };
     let ticket = request.ticket();
-    let begun: Vec<_> = asked.markers.iter().map(|marker| begin(broker, marker)).collect();
+    let mut left = WRITES_MAX;
+    let begun: Vec<_> = asked.markers.iter().map(|marker| begin(broker, marker, &mut left)).collect();
     Box::pin(async move {
         let mut markers = Vec::new();
         for (producer_id, topics) in begun {
@@ -37,7 +42,10 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
             for (name, partitions) in topics {
                 let mut of_topic = WritableTxnMarkerTopicResult { name, ..Default::default() };
                 for (partition_index, written) in partitions {
-                    let code = written.await.unwrap_or(ErrorCode::UnknownServerError);
+                    let code = match written {
+                        Ok(result) => result.await.unwrap_or(ErrorCode::UnknownServerError),
+                        Err(code) => code,
+                    };
                     sometimes!("a marker of another broker was refused", code.is_error());
                     of_topic.partitions.push(WritableTxnMarkerPartitionResult {
                         partition_index,
@@ -53,28 +61,32 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
     })
 }
 
-type Written = (i32, oneshot::Receiver<ErrorCode>);
+type Written = (i32, Result<oneshot::Receiver<ErrorCode>, ErrorCode>);
 
-/// Begins to write a marker to all its partitions.
-fn begin(broker: &Arc<Broker>, marker: &WritableTxnMarker) -> (i64, Vec<(milena_wire::Str, Vec<Written>)>) {
+/// Begins to write a marker to its partitions, as long as writes are `left`.
+fn begin(
+    broker: &Arc<Broker>,
+    marker: &WritableTxnMarker,
+    left: &mut usize,
+) -> (i64, Vec<(milena_wire::Str, Vec<Written>)>) {
     let new = new_marker(marker);
     let deadline = broker.coordinators.marker_writer.deadline(COMMIT_WAIT);
     let topics = marker.topics.iter().map(|topic| {
         let name = TopicName::new(&topic.name);
         let partitions = topic.partition_indexes.iter().map(|index| {
-            let (sender, receiver) = oneshot::channel();
-            match &name {
-                Err(_) => drop(sender.send(ErrorCode::UnknownTopicOrPartition)),
-                Ok(name) => {
-                    let partition = TopicPartition { topic: name.clone(), partition: PartitionIndex(*index) };
-                    let writer = broker.coordinators.marker_writer.clone();
-                    broker.runtime.spawn(Lane::Data, "write-marker", async move {
-                        // the client may have closed its connection
-                        let _ = sender.send(writer.write(&partition, &new, deadline).await);
-                    });
-                }
+            let Ok(name) = &name else { return (*index, Err(ErrorCode::UnknownTopicOrPartition)) };
+            if *left == 0 {
+                return (*index, Err(ErrorCode::RequestTimedOut));
             }
-            (*index, receiver)
+            *left -= 1;
+            let (sender, receiver) = oneshot::channel();
+            let partition = TopicPartition { topic: name.clone(), partition: PartitionIndex(*index) };
+            let writer = broker.coordinators.marker_writer.clone();
+            broker.runtime.spawn(Lane::Data, "write-marker", async move {
+                // the client may have closed its connection
+                let _ = sender.send(writer.write(&partition, &new, deadline).await);
+            });
+            (*index, Ok(receiver))
         });
         (topic.name.detached(), partitions.collect())
     });

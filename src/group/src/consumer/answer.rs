@@ -38,7 +38,7 @@ impl Groups {
         let result =
             check_form(&request).map_err(|message| (ErrorCode::InvalidRequest, message)).and_then(|()| {
                 if request.member_epoch == 0 {
-                    self.group_mut(group_id);
+                    self.create_for_member(group_id)?;
                 }
                 self.with_group(group_id, now, outcome, |group, turn| {
                     group.consumer_heartbeat(turn, caller, &request)

@@ -59,7 +59,7 @@ impl Groups {
         let (group_id, joins) = (&request.group_id, request.member_epoch == JOIN);
         let reply = validate(request).and_then(|topology| {
             if joins {
-                self.group_mut(group_id);
+                self.create_for_member(group_id)?;
             }
             let reply = self.with_group(group_id, now, outcome, |group, turn| {
                 if joins {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use milena_machine::Decide;
 use milena_types::ErrorCode;
 use milena_wire::Str;
 use milena_wire::messages::join_group_request::{JoinGroupRequest, JoinGroupRequestProtocol};
@@ -130,4 +131,24 @@ fn an_assignment_that_is_too_large_is_refused() {
     let Reply::SyncGroup(response) = world.ask(Request::SyncGroup(sync)) else { panic!("another reply") };
     assert_eq!(response.error_code, ErrorCode::UnknownServerError as i16);
     assert_eq!(world.log.len(), records);
+}
+
+#[test]
+fn a_full_coordinator_refuses_new_groups_until_others_are_gone() {
+    let mut world = World::new(SETTINGS);
+    let attempt = |world: &mut World, number: usize| {
+        let group_id = Str::from(format!("{number:<32256}"));
+        let request = JoinGroupRequest { group_id, ..join(&Str::new(), protocols(&["range"], &["orders"])) };
+        // `World::ask` would compare the whole state after each request
+        let request = Request::JoinGroup { caller: caller("a", 9), entropy: [number as u64, 0], request };
+        match &world.groups.decide(0, request, world.now).replies[..] {
+            [(_, Reply::JoinGroup(response))] => ErrorCode::from_wire(response.error_code),
+            other => panic!("{other:?}"),
+        }
+    };
+    let (accepted, refused) = (Some(ErrorCode::MemberIdRequired), Some(ErrorCode::GroupMaxSizeReached));
+    assert!((0..1024).all(|number| attempt(&mut world, number) == accepted));
+    assert_eq!((attempt(&mut world, 1024), attempt(&mut world, 0)), (refused, accepted));
+    world.pass(Duration::from_secs(11));
+    assert_eq!(attempt(&mut world, 1024), accepted);
 }

@@ -53,7 +53,7 @@ struct Client {
 struct Teller {
     world: World,
     clients: BTreeMap<String, Client>,
-    /// Who sent the requests that are not answered.
+    /// The senders of the requests that are not answered.
     waiting: BTreeMap<Token, String>,
     /// What members are called in the text: the first with a client id like the client, the others with a number.
     names: BTreeMap<Str, String>,
@@ -202,14 +202,14 @@ impl Teller {
         let replies = std::mem::take(&mut self.world.replies);
         for (token, reply) in &replies {
             if let Reply::JoinGroup(response) = reply {
-                let who = self.waiting[token].clone();
-                self.learn(&who, response);
+                let client_name = self.waiting[token].clone();
+                self.learn(&client_name, response);
             }
         }
         for (token, reply) in replies {
-            let who = self.waiting.remove(&token).expect("each request is answered once");
+            let client_name = self.waiting.remove(&token).expect("each request is answered once");
             let told = self.told_reply(reply);
-            writeln!(self.text, "{who}: {told}").unwrap();
+            writeln!(self.text, "{client_name}: {told}").unwrap();
         }
         for index in self.told_records..self.world.log.len() {
             let told = self.told_record(&self.world.log[index]);
@@ -240,12 +240,14 @@ impl Teller {
     }
 
     /// Lets a client learn its member id and generation.
-    fn learn(&mut self, who: &str, response: &JoinGroupResponse) {
-        let client = self.clients.get_mut(who).unwrap();
+    fn learn(&mut self, client_name: &str, response: &JoinGroupResponse) {
+        let client = self.clients.get_mut(client_name).unwrap();
         if !response.member_id.is_empty() {
             client.member_id = response.member_id.detached();
-            let known = self.names.values().filter(|name| name.split('#').next() == Some(who)).count();
-            let name = if known == 0 { who.to_owned() } else { format!("{who}#{}", known + 1) };
+            let known =
+                self.names.values().filter(|name| name.split('#').next() == Some(client_name)).count();
+            let name =
+                if known == 0 { client_name.to_owned() } else { format!("{client_name}#{}", known + 1) };
             self.names.entry(client.member_id.clone()).or_insert(name);
         }
         if response.error_code == 0 {
