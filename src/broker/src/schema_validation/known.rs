@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use milena_batch::Record;
 use milena_config::SubjectStrategy;
 use serde_json::Value;
@@ -62,7 +63,8 @@ impl KnownSchemas {
         }
         let value = json(record.value.as_deref()).unwrap_or_default();
         if let Some(id) = value["id"].as_i64() {
-            let ids = [SchemaId::Number(id), SchemaId::Guid(guid(&value))];
+            let ids =
+                [SchemaId::Number(id), SchemaId::Guid(stored_guid(&value).unwrap_or_else(|| guid(&value)))];
             self.places.extend(ids.map(|id| (id, place.clone())));
             self.ids.insert(place, ids);
         }
@@ -85,7 +87,13 @@ impl KnownSchemas {
     }
 }
 
-/// The GUID is not stored: it is the MD5 hash of these parts of the value, as in the registry.
+/// Confluent's registry stores the GUID if it has encrypted metadata that went into it.
+fn stored_guid(value: &Value) -> Option<u128> {
+    let bytes = BASE64_STANDARD.decode(value["md5"].as_str()?).ok()?;
+    Some(u128::from_be_bytes(bytes.try_into().ok()?))
+}
+
+/// Otherwise the GUID is the MD5 hash of these parts of the value, as in the registry.
 fn guid(value: &Value) -> u128 {
     const RULE: [&str; 11] = [
         "name",
@@ -131,5 +139,25 @@ fn feed(hash: &mut md5::Context, value: &Value) {
             hash.consume(name);
             feed(hash, field);
         }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use milena_types::{Offset, Timestamp};
+
+    use super::*;
+
+    #[test]
+    fn a_stored_guid_replaces_the_computed_one() {
+        let mut known = KnownSchemas::default();
+        known.apply(&Record {
+            offset: Offset::ZERO,
+            timestamp: Timestamp(0),
+            key: Some(r#"{"keytype":"SCHEMA","subject":"t-value","version":1}"#.into()),
+            value: Some(r#"{"id":5,"md5":"AAAAAAAAAAAAAAAAAAAABw==","schema":"{}"}"#.into()),
+            headers: Vec::new(),
+        });
+        assert!(known.allows(SchemaId::Guid(7), SubjectStrategy::Topic, "t", "value"));
     }
 }
