@@ -192,11 +192,12 @@ class ApacheKafka:
 
     name = "Apache Kafka"
 
-    def __init__(self, directory, heap="512m"):
+    def __init__(self, directory, heap="512m", properties=()):
         self.directory = os.path.join(directory, "kafka")
         base = free_ports(1)[0]
         self.ports = {node: base + 10 * (node - 1) for node in (1, 2, 3)}
-        self.kafka("up", "--nodes", "3", "--base-port", str(base), "--heap", heap, "--prop", "min.insync.replicas=2")
+        flags = [word for line in ("min.insync.replicas=2", *properties) for word in ("--prop", line)]
+        self.kafka("up", "--nodes", "3", "--base-port", str(base), "--heap", heap, *flags)
 
     def kafka(self, what, *more):
         subprocess.run([PEER_KAFKA, what, "--dir", self.directory, *more], check=True, stdout=subprocess.DEVNULL)

@@ -18,11 +18,11 @@ def parser(description):
     return arguments
 
 
-def compare(measure, options):
+def compare(measure, options, properties=()):
     """`measure` yields pairs of a title and a number. Apache Kafka has the heap that its start script gives it."""
     # as peer-kafka sets it
-    flags = ["--set", "group.initial.rebalance.delay.ms=0"]
-    makers = [lambda directory: servers.OneMilena(options.milena, directory, flags), lambda directory: servers.OneKafka(directory, "1g")]
+    own = ["group.initial.rebalance.delay.ms=0", *properties]
+    makers = [lambda directory: servers.OneMilena(options.milena, directory, own), lambda directory: servers.OneKafka(directory, "1g", properties)]
     rows = {}
     for make in makers[: 1 if options.alone else 2]:
         with running("bench", make) as cluster:

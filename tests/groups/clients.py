@@ -15,6 +15,7 @@ VERSIONS = {
     "confluent-kafka": "2.15.1",  # PyPI; contains librdkafka of the same version
     "kafkajs": "2.2.4",  # npm
     "github.com/twmb/franz-go": "v1.22.2",  # Go module
+    "confluent-kafka-rust": "1.0.0",  # the crate confluent-kafka
 }
 
 
@@ -115,6 +116,23 @@ def rust(kind, name):
     return [message["executable"] for message in messages if message.get("executable") and message["target"]["name"] == name]
 
 
+def confluent_rust_member():
+    name, source = "confluent-kafka-rust", os.path.join(MEMBERS, "confluent.rs")
+
+    def install(folder):
+        with open(os.path.join(folder, "Cargo.toml"), "w", encoding="utf-8") as file:
+            file.write(
+                f'[workspace]\n[package]\nname = "member"\nedition = "2024"\n[[bin]]\nname = "member"\npath = "{source}"\n'
+                f'[dependencies]\nconfluent-kafka = {{ version = "={VERSIONS[name]}", default-features = false }}\n'
+                'tokio = { version = "1", features = ["macros", "rt-multi-thread", "signal"] }\n'
+                "[profile.dev]\ndebug = false\nincremental = false\n"
+            )
+
+    folder = once(package(name), install)
+    built = os.path.join(folder, "debug", "member")
+    return [newest(source, built, lambda: run("cargo", "build", "--target-dir", folder, cwd=folder))], {}
+
+
 def milena_member():
     return rust("example", "group_member"), {}
 
@@ -124,5 +142,6 @@ FAMILIES = {
     "librdkafka": librdkafka_member,
     "kafkajs": kafkajs_member,
     "franz-go": franz_go_member,
+    "confluent-rust": confluent_rust_member,
     "milena": milena_member,
 }

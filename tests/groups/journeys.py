@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """Runs consumer groups of several client libraries while members are killed, and checks what they have read.
 
-    tests/groups/journeys.py SERVER [FAMILY...] [--nodes 3]
+    tests/groups/journeys.py SERVER [FAMILY...] [--nodes 3] [--protocol consumer]
 
 SERVER is a milena binary, `kafka`, or the address of a running server. A family is java, librdkafka, kafkajs, franz-go or milena; a+b+c is a
 group with a member of each. Without any, all of them run, and a mixed group. Numbered records are written to 6 partitions all the time. Three members process them and commit afterwards. One member is
 killed while it processes a record, one leaves and comes back, and another one is killed. With --nodes 3, the broker that
-coordinates the group is killed too, twice. history.py has the rules. Needs Java, Maven, pip, npm and Go for the clients.
+coordinates the group is killed too, twice. With the consumer protocol (KIP-848) the families are java, librdkafka,
+confluent-rust and milena. history.py has the rules. Needs Java, Maven, pip, npm and Go for the clients.
 """
 
 import argparse
@@ -30,6 +31,12 @@ RECORDS_A_SECOND = 30
 # without progress for this long, a group is stuck; a killed member's session ends after 6 s
 PATIENCE_SECONDS = 300
 MIXED = "java+librdkafka+milena"
+JOURNEYS = {
+    "classic": ["java", "librdkafka", "kafkajs", "franz-go", "milena", MIXED],
+    "consumer": ["java", "librdkafka", "confluent-rust", "milena", MIXED],
+}
+# the times that classic members choose themselves
+SESSIONS = [f"group.consumer.{limit}{setting}" for limit in ("", "min.") for setting in ("session.timeout.ms=6000", "heartbeat.interval.ms=1000")]
 
 
 class Fault(Exception):
@@ -289,9 +296,12 @@ def journey(name, bootstrap, folder, cluster):
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("server")
-    parser.add_argument("family", nargs="*", default=[*clients.FAMILIES, MIXED])
+    parser.add_argument("family", nargs="*")
     parser.add_argument("--nodes", type=int, choices=(1, 3), default=1)
+    parser.add_argument("--protocol", choices=JOURNEYS, default="classic")
     options = parser.parse_intermixed_args()
+    options.family = options.family or JOURNEYS[options.protocol]
+    os.environ["GROUP_PROTOCOL"] = options.protocol
     judged = unittest.TextTestRunner(stream=open(os.devnull, "w")).run(unittest.defaultTestLoader.loadTestsFromModule(history))  # noqa: SIM115
     if not judged.wasSuccessful():
         sys.exit("the judge fails its own tests: python3 -m unittest history")
@@ -303,7 +313,7 @@ def main():
     if ":" in options.server:
         passed = [journey(name, options.server, folder, None) for name in options.family]
     else:
-        with servers.running(servers.maker(options.server, options.nodes)) as cluster:
+        with servers.running(servers.maker(options.server, options.nodes, SESSIONS)) as cluster:
             print(f"{cluster.name}, nodes: {len(cluster.ports)}", flush=True)
             bootstrap = ",".join(f"127.0.0.1:{port}" for port in cluster.ports.values())
             passed = [journey(name, bootstrap, folder, cluster) for name in options.family]

@@ -17,8 +17,9 @@ signal.signal(signal.SIGTERM, lambda *_: sys.exit("stopped"))
 class OneMilena(Milena):
     """`milena serve` as a new user starts it."""
 
-    def __init__(self, binary, directory, flags=()):
-        self.binary, self.directory, self.processes, self.flags = binary, directory, {}, flags
+    def __init__(self, binary, directory, properties=()):
+        self.binary, self.directory, self.processes = binary, directory, {}
+        self.flags = [f"--set={line}" for line in properties]
         self.ports = {1: free_ports(1)[0]}
         self.start(1)
 
@@ -30,10 +31,10 @@ class OneMilena(Milena):
 
 
 class OneKafka(ApacheKafka):
-    def __init__(self, directory, heap="512m"):
+    def __init__(self, directory, heap="512m", properties=()):
         self.directory = os.path.join(directory, "kafka")
         self.ports = {1: free_ports(1)[0]}
-        self.kafka("up", "--base-port", str(self.ports[1]), "--heap", heap)
+        self.kafka("up", "--base-port", str(self.ports[1]), "--heap", heap, *[word for line in properties for word in ("--prop", line)])
 
 
 class Mixed(Milena):
@@ -83,12 +84,12 @@ def bootstrap(cluster):
     return ",".join(f"127.0.0.1:{port}" for port in cluster.ports.values())
 
 
-def maker(server, nodes=1):
+def maker(server, nodes=1, properties=()):
     """The function that starts `server`, for `running`: `kafka`, or the path of a milena binary."""
     if server == "kafka":
-        return OneKafka if nodes == 1 else ApacheKafka
+        return lambda directory: (OneKafka if nodes == 1 else ApacheKafka)(directory, properties=properties)
     binary = os.path.abspath(server)
-    return lambda directory: OneMilena(binary, directory) if nodes == 1 else Milena(binary, directory, [])
+    return lambda directory: (OneMilena if nodes == 1 else Milena)(binary, directory, properties)
 
 
 __all__ = ["Mixed", "bootstrap", "kafka_tool", "maker", "running"]

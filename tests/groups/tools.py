@@ -28,6 +28,7 @@ TOOLS = {
 PATIENCE_SECONDS = 300
 MASKS = [
     (r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", "UUID"),
+    (r"(?<![\w-])[\w-]{21}[AQgw](?![\w-])", "UUID"),
     (r"\b\d{4}-\d\d-\d\dT[\d:.]+Z?", "TIME"),
     (r"\b1[789]\d{8,11}\b", "TIME"),
     (r"(127\.0\.0\.1|localhost):\d+", "ADDRESS"),
@@ -86,10 +87,10 @@ class Operator:
             output.seek(0)
             self.record(f"kafka-{tool} {arguments}", [*events(output.read()), f"status {status}"])
 
-    def member(self, name):
-        """Starts a member of the group `live`. Returns its process and the file with its events."""
+    def member(self, name, group="--group-id live --session-timeout 10000"):
+        """Starts a static member. Returns its process and the file with its events."""
         path = os.path.join(self.folder, name)
-        arguments = f"--topic orders --group-id live --group-instance-id {name} --session-timeout 10000"
+        arguments = f"--topic orders --group-instance-id {name} {group}"
         with open(path, "wb") as output:
             return self.start("verifiable-consumer", arguments, output), path
 
@@ -194,6 +195,27 @@ def with_members(operator):
             operator.record(f"events of {os.path.basename(path)}", events(file.read()))
 
 
+def with_consumer_protocol(operator):
+    """Administers a group of the consumer protocol (KIP-848). With `range`, both servers must give out the same partitions."""
+    group = "--group-id modern --group-protocol consumer --group-remote-assignor range"
+    first, first_events = operator.member("left", group)
+    wait_for(first_events, "offsets_committed", 1)
+    second, second_events = operator.member("right", group)
+    try:
+        wait_for(second_events, "partition", 1)
+        for what in ("", "--offsets --verbose", "--members", "--members --verbose", "--state", "--state --verbose"):
+            operator.groups(f"--describe --group modern {what}")
+        operator.groups(
+            "--list --type consumer", "--list --type --state stable", "--reset-offsets --group modern --topic orders --to-earliest --execute",
+            "--delete-offsets --group modern --topic orders", "--delete --group modern",
+        )  # fmt: skip
+        operator.run("groups", "--list --group-type consumer")
+    finally:
+        for process in (second, first):
+            process.terminate()
+            process.wait()
+
+
 def deletions(operator):
     operator.groups(
         "--delete-offsets --group readers --topic bills",
@@ -241,4 +263,4 @@ def compare(usage, parts):
 
 
 if __name__ == "__main__":
-    compare(__doc__, (without_members, resets, with_members, deletions))
+    compare(__doc__, (without_members, resets, with_members, deletions, with_consumer_protocol))

@@ -142,6 +142,21 @@ const SECTIONS: &[Section] = &[
         command: &["tests/groups/run"],
     },
     Section {
+        name: "client-example",
+        shows: "the example in the documentation of milena-client writes and reads a record",
+        command: &["tests/with-milena", "tests/client-example"],
+    },
+    Section {
+        name: "consumer-protocol",
+        shows: "with KIP-848, groups of Java's, librdkafka's, Confluent's Rust and Milena's consumers miss no record while members and coordinators are killed",
+        command: &["tests/with-milena", "tests/groups/journeys.py", "--protocol", "consumer", "--nodes", "3"],
+    },
+    Section {
+        name: "rebalance-pause",
+        shows: "seconds for which partitions pause when one of 3 or 300 members joins, leaves or dies, compared with Apache Kafka",
+        command: &["tests/with-milena", "tests/bench/rebalance_pause.py"],
+    },
+    Section {
         name: "streams-groups",
         shows: "kafka-streams-groups answers as on Apache Kafka, and Kafka Streams is exactly right in both group protocols under kills",
         command: &["tests/groups/streams"],

@@ -1,5 +1,6 @@
 // A member of a consumer group with Apache Kafka's client: Member NAME BOOTSTRAP TOPIC GROUP. ../history.py describes what it prints.
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import org.apache.kafka.clients.consumer.CommitFailedException;
@@ -11,10 +12,12 @@ public class Member {
     static volatile boolean stopped;
 
     public static void main(String[] args) throws Exception {
-        Map<String, Object> settings = Map.of(
+        Map<String, Object> settings = new HashMap<>(Map.of(
             "client.id", args[0], "bootstrap.servers", args[1], "group.id", args[3], "auto.offset.reset", "earliest",
-            "enable.auto.commit", false, "session.timeout.ms", 6000, "heartbeat.interval.ms", 1000,
-            "max.poll.records", 50, "partition.assignment.strategy", RangeAssignor.class.getName());
+            "enable.auto.commit", false, "max.poll.records", 50));
+        settings.putAll("consumer".equals(System.getenv("GROUP_PROTOCOL"))
+            ? Map.of("group.protocol", "consumer")
+            : Map.of("session.timeout.ms", 6000, "heartbeat.interval.ms", 1000, "partition.assignment.strategy", RangeAssignor.class.getName()));
         Thread main = Thread.currentThread();
         Runtime.getRuntime().addShutdownHook(new Thread(() -> {
             stopped = true;

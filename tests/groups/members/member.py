@@ -16,10 +16,13 @@ def say(line):
     os.write(1, f"{name} {line}\n".encode())
 
 
+PROTOCOLS = {
+    "classic": {"session.timeout.ms": 6000, "heartbeat.interval.ms": 1000, "partition.assignment.strategy": "range"},
+    "consumer": {"group.protocol": "consumer"},
+}
 consumer = Consumer({
     "client.id": name, "bootstrap.servers": bootstrap, "group.id": group, "auto.offset.reset": "earliest",
-    "enable.auto.commit": False, "session.timeout.ms": 6000, "heartbeat.interval.ms": 1000,
-    "partition.assignment.strategy": "range",
+    "enable.auto.commit": False, **PROTOCOLS[os.environ.get("GROUP_PROTOCOL", "classic")],
 })  # fmt: skip
 # without a callback, librdkafka gives partitions up while their records are still being processed
 consumer.subscribe([topic], on_revoke=lambda *_: None)

@@ -12,7 +12,9 @@
 use std::error::Error;
 use std::time::Duration;
 
-use milena_client::{Client, ClientConfig, Consumer, ConsumerConfig, OffsetReset, RecordBatch};
+use milena_client::{
+    Client, ClientConfig, Consumer, ConsumerConfig, GroupProtocol, OffsetReset, RecordBatch,
+};
 use milena_host::{Host, HostOptions};
 use milena_runtime::{Runtime, select};
 
@@ -30,10 +32,15 @@ fn main() -> Result<(), Box<dyn Error>> {
         max_batch_records: 50,
         ..ConsumerConfig::new(group)
     };
+    let protocol = match std::env::var("GROUP_PROTOCOL").as_deref() {
+        Ok("consumer") => GroupProtocol::Consumer { assignor: None },
+        _ => GroupProtocol::Classic,
+    };
     let host = Host::new(HostOptions::default())?;
     let (runtime, mut signals) = (host.runtime(), host.shutdown_signal()?);
     host.block_on(async {
-        let mut consumer = Consumer::new(&Client::new(&runtime, servers, ClientConfig::default()), config);
+        let client = Client::new(&runtime, servers, ClientConfig::default());
+        let mut consumer = Consumer::with_protocol(&client, config, protocol);
         consumer.subscribe([topic])?;
         loop {
             let next = select! {
