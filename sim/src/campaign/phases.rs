@@ -242,12 +242,12 @@ async fn check_all(context: &RunContext, plan: &Plan) -> Result<(), String> {
     let (cluster, progress) = (&context.cluster, &context.progress);
     until(context, "not all nodes serve", || cluster.serves()).await?;
     for (node, member) in (0..).zip(cluster.members()) {
-        let is_mended = plan.faults.iter().any(|fault| fault.node() == node && fault.needs_restart());
-        if is_mended && !cluster.away().contains(&node) {
+        let is_repaired = plan.faults.iter().any(|fault| fault.node() == node && fault.needs_restart());
+        if is_repaired && !cluster.away().contains(&node) {
             // the operator has repaired the disk
             member.stop(LAST_DOWN);
             until(context, "a node does not stop", || !cluster.serves()).await?;
-            until(context, "a node does not serve after its disk was mended", || cluster.serves()).await?;
+            until(context, "a node does not serve after its disk was repaired", || cluster.serves()).await?;
         }
     }
     require_progress_without(context, plan).await?;

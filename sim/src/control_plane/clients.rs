@@ -159,7 +159,7 @@ impl Client {
             let message = format!(
                 "{name} was changed to {expected:?}, but the broker that answered shows {reported:?}"
             );
-            self.world.fail("several-shown", message);
+            self.world.fail("topics-shown", message);
         }
         Ok(())
     }
@@ -171,7 +171,7 @@ impl Client {
             && !self.known.is_new_producer_id(reported.producer_id)
         {
             let message = format!("producer id {} was given out twice", reported.producer_id);
-            self.world.fail("several-producer-id", message);
+            self.world.fail("producer-id-shared", message);
         }
         Ok(())
     }
@@ -196,7 +196,7 @@ pub(super) async fn check_brokers(nodes: &Nodes, known: &KnownState, patience: D
             };
             if nodes.world.now() >= until {
                 let message = format!("{broker}, long after all faults were repaired: {wrong}");
-                return nodes.world.fail("several-told", message);
+                return nodes.world.fail("topics-agree", message);
             }
             nodes.world.sleep(Duration::from_millis(100)).await;
         };
@@ -207,7 +207,7 @@ pub(super) async fn check_brokers(nodes: &Nodes, known: &KnownState, patience: D
             if nodes.world.now() >= until {
                 let message =
                     format!("{broker} cannot create a topic, long after all faults were repaired: {wrong}");
-                return nodes.world.fail("several-live", message);
+                return nodes.world.fail("liveness", message);
             }
             nodes.world.sleep(Duration::from_millis(100)).await;
         }

@@ -78,7 +78,7 @@ pub async fn run_phases(world: World, controllers: u16) -> Counts {
     let nodes = Nodes::new(&world, Shape::draw(&world, controllers), &metadata_reader);
     nodes.supervise();
     if !nodes.until_all_serve(TIMEOUT).await {
-        world.fail("several-live", format!("not all nodes serve before any fault: {}", nodes.last_end()));
+        world.fail("liveness", format!("not all nodes serve before any fault: {}", nodes.last_end()));
     }
     let clients: Vec<_> = (0..CLIENTS).map(|client| clients::begin(&nodes, &known, client)).collect();
     let span = world.random(crate::Salt::Faults).span(FAULT_PHASE.0, FAULT_PHASE.1);
@@ -90,7 +90,7 @@ pub async fn run_phases(world: World, controllers: u16) -> Counts {
     }
     if !nodes.until_all_serve(TIMEOUT).await {
         world.fail(
-            "several-live",
+            "liveness",
             format!("not all nodes serve after all faults were repaired: {}", nodes.last_end()),
         );
     }

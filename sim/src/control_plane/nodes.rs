@@ -261,7 +261,7 @@ impl Nodes {
     }
 
     fn ended_by_itself(&self, index: u16, reason: String) {
-        self.world.fail("several-end", format!("{} ended by itself: {reason}", host(index)));
+        self.world.fail("node-ended", format!("{} ended by itself: {reason}", host(index)));
     }
 
     fn set_down(&self, index: u16, down: Duration) {

@@ -174,7 +174,7 @@ mod tests {
 
     #[test]
     fn a_former_leader_may_miss_a_record_but_not_return_a_false_one() {
-        let plan = plan_of_several(true);
+        let plan = cluster_plan(true);
         let read = fetched(vec![at(0, record(1, 0))]);
         let search = |found| Observation::ByTime { tp: TP, asked: 9, wanted: Wanted::Newest, found };
         let fires = |found| fires_in(&plan, &[read.clone(), search(found)]).contains(&"by-time");

@@ -34,7 +34,7 @@ pub(super) struct CutInSilence {
     excused: BTreeSet<PlanPartition>,
     all_excused: bool,
     /// There are several nodes, and a new leader may know less than the one before.
-    has_several: bool,
+    is_cluster: bool,
     leaders: Leaders,
 }
 
@@ -46,7 +46,7 @@ impl CutInSilence {
             acked: BTreeMap::new(),
             excused,
             all_excused: false,
-            has_several: plan.nodes > 1,
+            is_cluster: plan.nodes > 1,
             leaders: Leaders::new(plan),
         }
     }
@@ -85,7 +85,7 @@ impl Oracle for CutInSilence {
             Observation::Latest { tp, asked, offset } => self.ends_at(*tp, *asked, *offset)?,
             // a new leader may not know its predecessor's high watermark yet. ListOffsets waits for it (KIP-207), a
             // fetch does not
-            Observation::Fetched { .. } if self.has_several => {}
+            Observation::Fetched { .. } if self.is_cluster => {}
             Observation::Fetched { tp, asked, high_watermark, .. } => {
                 self.ends_at(*tp, *asked, *high_watermark)?;
             }

@@ -21,7 +21,7 @@ pub(super) const RULE: Rule = Rule {
 /// Creates it for a run of a plan.
 pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     Box::new(LatestBack {
-        has_several: plan.nodes > 1,
+        is_cluster: plan.nodes > 1,
         leaders: Leaders::new(plan),
         reported: BTreeMap::new(),
     })
@@ -29,7 +29,7 @@ pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
 
 pub(super) struct LatestBack {
     /// There are several nodes.
-    has_several: bool,
+    is_cluster: bool,
     leaders: Leaders,
     /// Rising ends, each with the time from which it is known.
     reported: BTreeMap<PlanPartition, Vec<(u64, Offset)>>,
@@ -63,7 +63,7 @@ impl Oracle for LatestBack {
             Observation::Latest { asked, .. } if self.leaders.may_be_old(*asked) => Ok(()),
             Observation::Latest { tp, asked, offset } => self.take_in(*tp, *asked, *offset, tick),
             // after an election a fetch may return a lower high watermark, but ListOffsets may not (KIP-207)
-            Observation::Fetched { tp, high_watermark, .. } if self.has_several => {
+            Observation::Fetched { tp, high_watermark, .. } if self.is_cluster => {
                 self.learn(*tp, *high_watermark, tick);
                 Ok(())
             }
@@ -96,14 +96,14 @@ mod tests {
 
     #[test]
     fn a_new_leader_may_return_less_to_a_fetch_but_not_to_list_offsets() {
-        let plan = plan_of_several(false);
+        let plan = cluster_plan(false);
         let read = fetched(vec![at(0, record(1, 0)), at(1, record(1, 1))]);
         let behind = fetched(vec![at(0, record(1, 0))]);
         let fires = |history: &[Observation]| fires_in(&plan, history).contains(&"latest-back");
         assert!(!fires(&[read.clone(), behind]));
         assert!(fires(&[read.clone(), latest(9, 1)]));
         let silent =
-            |history: &[Observation]| fires_in(&plan_of_several(true), history).contains(&"latest-back");
+            |history: &[Observation]| fires_in(&cluster_plan(true), history).contains(&"latest-back");
         assert!(!silent(&[read.clone(), latest(9, 1)]));
         assert!(
             silent(&[read, Observation::Settled, latest(9, 1)]),

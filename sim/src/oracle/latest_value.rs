@@ -185,7 +185,7 @@ mod tests {
             ]
         };
         let fires = |is_paused, end, records| {
-            fires_in(&plan_of_several(is_paused), &history(end, records)).contains(&"latest-value")
+            fires_in(&cluster_plan(is_paused), &history(end, records)).contains(&"latest-value")
         };
         assert!(fires(false, 1, vec![keyed(0, 0, 7, false)]));
         assert!(!fires(true, 1, vec![keyed(0, 0, 7, false)]), "its log ends there");

@@ -25,7 +25,7 @@ pub(super) const RULE: Rule = Rule {
 pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     let leaders = Leaders::new(plan);
     Box::new(LogStart {
-        has_several: plan.nodes > 1,
+        is_cluster: plan.nodes > 1,
         leaders,
         trimmed: Trimmed::new(plan),
         reported: BTreeMap::new(),
@@ -34,7 +34,7 @@ pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
 
 pub(super) struct LogStart {
     /// There are several nodes.
-    has_several: bool,
+    is_cluster: bool,
     leaders: Leaders,
     trimmed: Trimmed,
     /// Rising starts, each with the time from which it is known.
@@ -51,7 +51,7 @@ impl LogStart {
 
     fn starts(&mut self, tp: PlanPartition, asked: u64, offset: Offset, tick: u64) -> Result<(), String> {
         let before = self.known(tp, asked);
-        if offset < before && !self.has_several {
+        if offset < before && !self.is_cluster {
             return Err(format!("{tp} started at {before} and later at {offset}"));
         }
         let may = self.trimmed.below(tp, offset);
@@ -84,7 +84,7 @@ impl Oracle for LogStart {
                 self.ends(*tp, *asked, *offset)
             }
             // a new leader does not know its predecessor's high watermark at first (KIP-207)
-            Observation::Fetched { tp, asked, high_watermark, .. } if !self.has_several => {
+            Observation::Fetched { tp, asked, high_watermark, .. } if !self.is_cluster => {
                 self.ends(*tp, *asked, *high_watermark)
             }
             _ => Ok(()),

@@ -261,7 +261,7 @@ pub(crate) mod history {
     }
 
     /// [`plan`] with three nodes. If one of them is paused, another may become leader while it goes on.
-    pub(crate) fn plan_of_several(is_paused: bool) -> Plan {
+    pub(crate) fn cluster_plan(is_paused: bool) -> Plan {
         let pause = "fault at_us=1 kind=pause us=5 node=1";
         let text =
             format!("milena-plan form=2\nworld seed=0 nodes=3\n{}", if is_paused { pause } else { "" });

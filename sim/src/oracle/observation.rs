@@ -582,7 +582,7 @@ impl fmt::Display for Observation {
                 write!(f, "stopped clean: {dir} ends at {claims}, its batches at {durable}")
             }
             Self::Witness { dir, claims, durable } => {
-                write!(f, "the platter vouches for {dir} below {claims} and has all below {durable}")
+                write!(f, "the recovery point of {dir} is {claims}, its batches are durable below {durable}")
             }
             Self::Epochs { tp, known, batches, end } => {
                 write!(f, "epochs of {tp}, {} batches to {end}: {known:?}", batches.len())
@@ -594,7 +594,7 @@ impl fmt::Display for Observation {
             Self::Refused { fault, due, got } => write!(f, "{got} for a batch with {fault}: {due} was due"),
             Self::Stuck { what } => write!(f, "stuck: {what}"),
             Self::Unserved { what } => write!(f, "not served: {what}"),
-            Self::Settled => f.write_str("all know who leads"),
+            Self::Settled => f.write_str("all nodes know the leaders"),
         }
     }
 }

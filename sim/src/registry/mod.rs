@@ -79,7 +79,7 @@ pub async fn run_phases(world: World) -> Counts {
 
 async fn until_brokers_serve(nodes: &Nodes) {
     if !nodes.until_all_serve(TIMEOUT).await {
-        nodes.world.fail("several-live", format!("not all nodes serve without faults: {}", nodes.last_end()));
+        nodes.world.fail("liveness", format!("not all nodes serve without faults: {}", nodes.last_end()));
     }
 }
 

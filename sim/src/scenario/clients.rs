@@ -213,7 +213,7 @@ fn reported(at: &str, outcome: Option<&Result<Delivered, ProduceError>>) -> Stri
         Some(Ok(Delivered { offset: Some(offset), partition, .. })) => {
             format!("acknowledged at {partition}@{offset}")
         }
-        Some(Ok(_)) => format!("sent to {at}; nobody said more"),
+        Some(Ok(_)) => format!("sent to {at}; there was no reply"),
         Some(Err(error)) => failed(error),
     }
 }

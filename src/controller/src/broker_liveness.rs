@@ -2,8 +2,8 @@
 //! controller does this. When a process ends, its host closes the connection and refuses new ones, so a
 //! killed broker can be replaced in less than a second instead of after `broker.session.timeout.ms`. A broken
 //! connection alone proves nothing, because the broker may be alive, and neither does an address that was
-//! never reached, because only other nodes may be able to reach it. This file must never decide that a broker
-//! has ended: a newer heartbeat proves the opposite, and only the active controller knows it.
+//! never reached, because only other nodes may be able to reach it. This file only reports that a process
+//! has ended. The active controller decides about fencing, since it alone knows of newer heartbeats.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -161,7 +161,7 @@ fn a_log_that_ends_below_its_cleaner_checkpoint_is_cleaned_from_its_start() {
 }
 
 #[test]
-fn zeroes_and_partial_batches_after_synced_data_are_truncated() {
+fn a_torn_write_after_synced_data_is_truncated() {
     for (tail, flush) in [(vec![0; 4096], true), (vec![0; 30], true), (vec![0; 61], false)] {
         let disk = closed(2, flush);
         disk.tamper(FIRST, |bytes| bytes.extend_from_slice(&tail));

@@ -20,7 +20,7 @@ const WAITING_PER_ID_MAX: usize = 8;
 #[derive(Clone, Default, Debug)]
 pub(crate) struct Waiting {
     by_id: BTreeMap<Str, Vec<(u64, Request)>>,
-    /// When each stops waiting. Some may be answered already.
+    /// The deadline of each request, also of those that are answered already.
     until: VecDeque<(Instant, Str, u64)>,
 }
 
