@@ -2,9 +2,11 @@
 //! is left unassigned at first: its owner sees that, gives it up and joins again, and then it gets the new
 //! owner.
 //!
-//! The result is balanced: no partition can move to a subscribed member that has at least two fewer.
+//! No assignment is more balanced than the result. So the partitions that were given up can be assigned in the next
+//! round without moving others, and members give up partitions only once.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use milena_types::{TopicName, TopicPartition};
 
@@ -12,6 +14,17 @@ use super::{Members, PartitionCounts, partition};
 
 /// The index of a member in the order of the member ids.
 type Index = usize;
+
+/// Which partitions may move.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Movable {
+    /// Those that their member does not own yet, which costs nothing.
+    New,
+    All,
+}
+
+/// One partition of a topic goes from a member to another.
+type Move = (TopicName, Index, Index);
 
 struct Balancer<'m> {
     members: Vec<(&'m str, &'m super::Member)>,
@@ -30,7 +43,9 @@ pub(super) fn assign<'m>(members: &'m Members, counts: &PartitionCounts) -> Vec<
     let mut balancer = Balancer::new(members, counts);
     balancer.keep_owned();
     balancer.assign_free(counts);
+    balancer.balance_by_chains(Movable::New);
     balancer.balance();
+    balancer.balance_by_chains(Movable::All);
     balancer.without_moving()
 }
 
@@ -125,10 +140,62 @@ impl<'m> Balancer<'m> {
         if self.load[from] <= self.load[to] + 1 {
             return false;
         }
-        let theirs = &self.assigned[from][topic];
-        // one that `from` does not have yet costs nothing
-        let is_new = |index: &&i32| self.owned.get(&partition(topic, **index)) != Some(&from);
-        let moved = theirs.iter().rev().find(is_new).or(theirs.last());
+        self.transfer(topic, from, to);
+        true
+    }
+
+    /// With different subscriptions, a member may have to pass a partition on in order to take another one.
+    fn balance_by_chains(&mut self, movable: Movable) {
+        while !self.is_even()
+            && let Some(chain) = self.find_chain(movable)
+        {
+            for (topic, from, to) in chain {
+                self.transfer(&topic, from, to);
+            }
+        }
+    }
+
+    /// Moves that together take a partition from a member, and give one to a member with at least two fewer.
+    fn find_chain(&self, movable: Movable) -> Option<Vec<Move>> {
+        // what was reached in vain from one member is of no use to those with fewer partitions
+        let mut reached_by: BTreeMap<Index, Option<(&TopicName, Index)>> = BTreeMap::new();
+        let mut tried = BTreeSet::new();
+        for (load, first) in self.loads.iter().rev().copied() {
+            reached_by.entry(first).or_default();
+            let mut givers = VecDeque::from([first]);
+            while let Some(from) = givers.pop_front() {
+                for topic in self.assigned[from].keys() {
+                    let can_give = || movable == Movable::All || self.new_partition(from, topic).is_some();
+                    if tried.contains(topic) || !can_give() {
+                        continue;
+                    }
+                    tried.insert(topic);
+                    for to in self.subscribed[topic].iter().copied() {
+                        let Entry::Vacant(entry) = reached_by.entry(to) else { continue };
+                        entry.insert(Some((topic, from)));
+                        if self.load[to] + 1 < load {
+                            let step =
+                                |to: Index| reached_by[&to].map(|(topic, from)| (topic.clone(), from, to));
+                            return Some(
+                                std::iter::successors(step(to), |(_, from, _)| step(*from)).collect(),
+                            );
+                        }
+                        givers.push_back(to);
+                    }
+                }
+            }
+        }
+        None
+    }
+
+    /// A partition of `topic` that `member` gets, and does not own yet.
+    fn new_partition(&self, member: Index, topic: &TopicName) -> Option<&i32> {
+        let is_new = |index: &&i32| self.owned.get(&partition(topic, **index)) != Some(&member);
+        self.assigned[member][topic].iter().rev().find(is_new)
+    }
+
+    fn transfer(&mut self, topic: &TopicName, from: Index, to: Index) {
+        let moved = self.new_partition(from, topic).or(self.assigned[from][topic].last());
         let moved = *moved.expect("the member has partitions of the topic");
         let theirs = self.assigned[from].get_mut(topic).expect("the member has partitions of the topic");
         theirs.remove(&moved);
@@ -137,7 +204,6 @@ impl<'m> Balancer<'m> {
         }
         self.change_load(from, self.load[from] - 1);
         self.add(to, topic, moved);
-        true
     }
 
     /// The assignment without the partitions that another member must give up first.
