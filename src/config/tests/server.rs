@@ -272,7 +272,8 @@ fn keys_have_an_effect_if_and_only_if_another_value_changes_the_configuration() 
         // the limits for groups show only in groups with settings of their own
         let groups = ["", "0", "1", "2000000000"].map(|value| {
             let all = describe_group(&config.settings, &BTreeMap::new());
-            let own = all.iter().map(|key| (key.name.to_string(), value.to_owned())).collect();
+            let names = all.iter().map(|key| &*key.name).chain(["streams.task.offset.interval.ms"]);
+            let own = names.map(|name| (name.to_owned(), value.to_owned())).collect();
             GroupConfig::new(&config.settings, &own)
         });
         config.settings = Default::default();
