@@ -23,12 +23,12 @@ use milena_wire::messages::offset_fetch_response::OffsetFetchResponseGroup;
 use milena_wire::messages::sync_group_request::SyncGroupRequest;
 
 use crate::classic::{Join, join_error, left_result, millis, sync_error};
+use crate::decision::{Decision, GroupsOutcome, Token};
 use crate::group::Group;
 use crate::groups::Groups;
 use crate::offsets::{
     Offsets, check_new_group, check_new_transactional_group, commit, commit_in_transaction, refused_commit,
 };
-use crate::turn::{GroupsOutcome, Token, Turn};
 use crate::{Record, Reply, Request, Transaction};
 
 /// The first version of LeaveGroup with several members.
@@ -98,7 +98,7 @@ impl Groups {
         remove_duplicates(&mut join.request);
         let group_id = join.request.group_id.clone();
         self.group_mut(&group_id);
-        self.with_group(&group_id, now, outcome, |group, turn| group.join(turn, join));
+        self.with_group(&group_id, now, outcome, |group, decision| group.join(decision, join));
     }
 
     fn check_join(&self, request: &JoinGroupRequest) -> Result<(), ErrorCode> {
@@ -122,12 +122,12 @@ impl Groups {
             true => ErrorCode::InvalidGroupId,
             false => ErrorCode::UnknownMemberId,
         };
-        let sync = |group: &mut Group, turn: &mut Turn<'_>| match group.consumer() {
+        let sync = |group: &mut Group, decision: &mut Decision<'_>| match group.consumer() {
             Some(group) => {
-                let reply = group.classic_sync(turn, request).unwrap_or_else(sync_error);
-                turn.reply(token, reply);
+                let reply = group.classic_sync(decision, request).unwrap_or_else(sync_error);
+                decision.reply(token, reply);
             }
-            None => group.classic.sync(turn, token, request),
+            None => group.classic.sync(decision, token, request),
         };
         if self.with_group(&group_id, now, outcome, sync).is_none() {
             outcome.replies.push((token, sync_error(error)));
@@ -140,7 +140,7 @@ impl Groups {
         now: Now,
         outcome: &mut GroupsOutcome,
     ) -> HeartbeatResponse {
-        let heartbeat = |group: &mut Group, turn: &mut Turn<'_>| group.heartbeat(turn, request);
+        let heartbeat = |group: &mut Group, decision: &mut Decision<'_>| group.heartbeat(decision, request);
         let result = match request.group_id.as_bytes().is_empty() {
             true => Err(ErrorCode::InvalidGroupId),
             false => self
@@ -165,9 +165,9 @@ impl Groups {
             SEVERAL_MEMBERS_SINCE.. => request.members,
             _ => vec![MemberIdentity { member_id: request.member_id, ..MemberIdentity::default() }],
         };
-        let leave = |group: &mut Group, turn: &mut Turn<'_>| match group.consumer() {
-            Some(group) => group.classic_leave(turn, &members),
-            None => group.classic.leave(turn, &members),
+        let leave = |group: &mut Group, decision: &mut Decision<'_>| match group.consumer() {
+            Some(group) => group.classic_leave(decision, &members),
+            None => group.classic.leave(decision, &members),
         };
         let results = self.with_group(&request.group_id, now, outcome, leave);
         let results = results.unwrap_or_else(|| {
@@ -192,7 +192,7 @@ impl Groups {
             if let Err(code) = check_new_group(request, version).and(self.check_room(&request.group_id)) {
                 return refused_commit(request, code);
             }
-            let mut turn = Turn {
+            let mut decision = Decision {
                 group_id: &request.group_id,
                 settings: &self.settings,
                 cluster: &*self.cluster,
@@ -200,11 +200,12 @@ impl Groups {
                 has_offsets: false,
                 outcome,
             };
-            return commit(&mut turn, request);
+            return commit(&mut decision, request);
         }
-        let commit = |group: &mut Group, turn: &mut Turn<'_>| match group.check_commit(turn, request, version)
+        let commit = |group: &mut Group, decision: &mut Decision<'_>| match group
+            .check_commit(decision, request, version)
         {
-            Ok(()) => commit(turn, request),
+            Ok(()) => commit(decision, request),
             Err(code) => refused_commit(request, code),
         };
         let response = self.with_group(&request.group_id, now, outcome, commit);
@@ -223,7 +224,7 @@ impl Groups {
             {
                 return refused_commit(request, code);
             }
-            let mut turn = Turn {
+            let mut decision = Decision {
                 group_id: &request.group_id,
                 settings: &self.settings,
                 cluster: &*self.cluster,
@@ -231,11 +232,12 @@ impl Groups {
                 has_offsets: false,
                 outcome,
             };
-            return commit_in_transaction(&mut turn, transaction, request);
+            return commit_in_transaction(&mut decision, transaction, request);
         }
-        let commit = |group: &mut Group, turn: &mut Turn<'_>| match group.check_transactional_commit(request)
+        let commit = |group: &mut Group, decision: &mut Decision<'_>| match group
+            .check_transactional_commit(request)
         {
-            Ok(()) => commit_in_transaction(turn, transaction, request),
+            Ok(()) => commit_in_transaction(decision, transaction, request),
             Err(code) => refused_commit(request, code),
         };
         let response = self.with_group(&request.group_id, now, outcome, commit);
@@ -265,7 +267,7 @@ impl Groups {
         now: Now,
         outcome: &mut GroupsOutcome,
     ) -> OffsetDeleteResponse {
-        let delete = |group: &mut Group, turn: &mut Turn<'_>| group.delete_offsets(turn, request);
+        let delete = |group: &mut Group, decision: &mut Decision<'_>| group.delete_offsets(decision, request);
         let result = match request.group_id.as_bytes().is_empty() {
             true => Err(ErrorCode::InvalidGroupId),
             false => self
@@ -281,7 +283,7 @@ impl Groups {
     fn delete_topics(&mut self, topics: &[(TopicName, TopicId)], now: Now, outcome: &mut GroupsOutcome) {
         let topics: BTreeMap<Str, TopicId> = topics.iter().map(|(name, id)| (Str::from(name), *id)).collect();
         for group in self.groups.values() {
-            let mut turn = Turn {
+            let mut decision = Decision {
                 group_id: &group.id,
                 settings: &self.settings,
                 cluster: &*self.cluster,
@@ -289,7 +291,7 @@ impl Groups {
                 has_offsets: true,
                 outcome,
             };
-            group.offsets.delete_topics(&mut turn, &topics);
+            group.offsets.delete_topics(&mut decision, &topics);
         }
     }
 
@@ -326,7 +328,7 @@ impl Groups {
 
     fn delete(&mut self, group_id: Str, now: Now, outcome: &mut GroupsOutcome) -> DeletableGroupResult {
         let result = self
-            .with_group(&group_id, now, outcome, |group, turn| group.delete(turn))
+            .with_group(&group_id, now, outcome, |group, decision| group.delete(decision))
             .unwrap_or(Err(ErrorCode::GroupIdNotFound));
         DeletableGroupResult { group_id, error_code: code(result), ..DeletableGroupResult::default() }
     }

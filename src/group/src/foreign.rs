@@ -26,8 +26,8 @@ use milena_wire::messages::streams_group_topology_key::StreamsGroupTopologyKey;
 use milena_wire::{Record as _, Str};
 
 use crate::classic::{NEVER, Subscriptions};
+use crate::decision::Decision;
 use crate::flat_map::FlatMap;
-use crate::turn::Turn;
 use crate::typed::{CommitKind, GroupType, Membership};
 
 /// What a record says about a group. In this order, Kafka accepts their tombstones.
@@ -93,13 +93,13 @@ impl Membership for Foreign {
         };
     }
 
-    fn activate(&mut self, _: &mut Turn<'_>) {}
+    fn activate(&mut self, _: &mut Decision<'_>) {}
 
     fn next_check(&self) -> Instant {
         NEVER
     }
 
-    fn expire(&mut self, _: &mut Turn<'_>) {}
+    fn expire(&mut self, _: &mut Decision<'_>) {}
 
     /// Members cannot be checked, and must not overwrite what others have committed.
     fn check_commit(&self, _: &OffsetCommitRequest, _: CommitKind) -> Result<(), ErrorCode> {

@@ -6,8 +6,8 @@ use milena_wire::messages::describe_groups_response::{DescribedGroup, DescribedG
 use milena_wire::messages::list_groups_response::ListedGroup;
 
 use crate::classic::{Classic, Join, NEVER, Phase, join_error};
+use crate::decision::Decision;
 use crate::offsets::{Offsets, group_tombstone};
-use crate::turn::Turn;
 use crate::typed::{GroupType, Membership, Typed};
 
 /// A group. Clients that only commit offsets have one without members.
@@ -59,10 +59,10 @@ impl Group {
     }
 
     /// Does what is due.
-    pub(crate) fn expire(&mut self, turn: &mut Turn<'_>) {
-        self.classic.expire(turn);
+    pub(crate) fn expire(&mut self, decision: &mut Decision<'_>) {
+        self.classic.expire(decision);
         if let Some(typed) = &mut self.typed {
-            typed.expire(turn);
+            typed.expire(decision);
         }
     }
 
@@ -74,10 +74,10 @@ impl Group {
 
     /// Makes an empty classic group one of `group_type`, with the same offsets. Returns whether the group has that type
     /// afterwards.
-    pub(crate) fn convert_empty(&mut self, turn: &mut Turn<'_>, group_type: GroupType) -> bool {
+    pub(crate) fn convert_empty(&mut self, decision: &mut Decision<'_>, group_type: GroupType) -> bool {
         if self.typed.is_none() && self.classic.is_empty() {
             if std::mem::take(&mut self.classic).is_recorded {
-                turn.write(group_tombstone(turn));
+                decision.write(group_tombstone(decision));
             }
             self.typed = Some(Box::new(Typed::new(group_type)));
         }
@@ -85,23 +85,23 @@ impl Group {
     }
 
     /// Handles a JoinGroup request. An empty group of another type becomes a classic one.
-    pub(crate) fn join(&mut self, turn: &mut Turn<'_>, join: Join) {
+    pub(crate) fn join(&mut self, decision: &mut Decision<'_>, join: Join) {
         if let Some(group) = self.consumer().filter(|group| group.has_members()) {
-            let reply = group.classic_join(turn, &join);
-            return turn
+            let reply = group.classic_join(decision, &join);
+            return decision
                 .reply(join.token, reply.unwrap_or_else(|code| join_error(&join.request.member_id, code)));
         }
         if self.typed.as_ref().is_some_and(|typed| !typed.is_replaceable()) {
-            return turn.reply(join.token, join_error(&Str::new(), ErrorCode::InconsistentGroupProtocol));
+            return decision.reply(join.token, join_error(&Str::new(), ErrorCode::InconsistentGroupProtocol));
         }
-        self.classic.join(turn, join);
+        self.classic.join(decision, join);
         if let Some(typed) = self.typed.as_ref().filter(|_| !self.classic.is_empty()) {
-            typed.delete(turn);
+            typed.delete(decision);
         }
     }
 
     /// Deletes the group with its offsets, unless it has members.
-    pub(crate) fn delete(&self, turn: &mut Turn<'_>) -> Result<(), ErrorCode> {
+    pub(crate) fn delete(&self, decision: &mut Decision<'_>) -> Result<(), ErrorCode> {
         match &self.typed {
             Some(typed) if typed.has_members() => return Err(ErrorCode::NonEmptyGroup),
             // their state in another topic must be deleted first
@@ -109,10 +109,10 @@ impl Group {
             None if !self.classic.is_empty() => return Err(ErrorCode::NonEmptyGroup),
             _ => {}
         }
-        self.offsets.delete_all(turn);
+        self.offsets.delete_all(decision);
         match &self.typed {
-            Some(typed) => typed.delete(turn),
-            None => turn.write(group_tombstone(turn)),
+            Some(typed) => typed.delete(decision),
+            None => decision.write(group_tombstone(decision)),
         }
         Ok(())
     }

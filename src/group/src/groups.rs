@@ -10,8 +10,8 @@ use milena_types::{ErrorCode, Instant, Offset, ProducerId};
 use milena_wire::Str;
 
 use crate::classic::NEVER;
+use crate::decision::{Decision, GroupsOutcome, Token};
 use crate::group::Group;
-use crate::turn::{GroupsOutcome, Token, Turn};
 use crate::{Cluster, FixedCluster, Record, Reply, Request, Settings};
 
 /// The most groups whose deadlines, or whose offsets, are checked at once. Requests are served in between.
@@ -95,7 +95,7 @@ impl Groups {
         for group in self.groups.values_mut() {
             group.classic.renew_all_sessions(now.monotonic);
             if let Some(typed) = &mut group.typed {
-                typed.activate(&mut Turn {
+                typed.activate(&mut Decision {
                     group_id: &group.id,
                     settings: &self.settings,
                     cluster: &*self.cluster,
@@ -110,7 +110,7 @@ impl Groups {
             }
         }
         for group_id in too_large {
-            self.with_group(&group_id, now, &mut outcome, |group, turn| group.classic.shrink(turn));
+            self.with_group(&group_id, now, &mut outcome, |group, decision| group.classic.shrink(decision));
         }
         outcome
     }
@@ -146,11 +146,11 @@ impl Groups {
         group_id: &Str,
         now: Now,
         outcome: &mut GroupsOutcome,
-        decide: impl FnOnce(&mut Group, &mut Turn<'_>) -> R,
+        decide: impl FnOnce(&mut Group, &mut Decision<'_>) -> R,
     ) -> Option<R> {
         let group = self.groups.get_mut(group_id)?;
         let id = group.id.clone();
-        let mut turn = Turn {
+        let mut decision = Decision {
             group_id: &id,
             settings: &self.settings,
             cluster: &*self.cluster,
@@ -158,7 +158,7 @@ impl Groups {
             has_offsets: !group.offsets.is_empty(),
             outcome,
         };
-        let result = decide(group, &mut turn);
+        let result = decide(group, &mut decision);
         expensive!(group.check().is_ok(), "{:?}", group.check());
         list_deadline(&mut self.deadlines, group);
         self.forget_if_unused(group_id);
@@ -232,7 +232,7 @@ impl Groups {
             match self.deadlines.first() {
                 Some((at, group_id)) if *at <= now.monotonic => {
                     let group_id = group_id.clone();
-                    self.with_group(&group_id, now, outcome, |group, turn| group.expire(turn));
+                    self.with_group(&group_id, now, outcome, |group, decision| group.expire(decision));
                 }
                 _ => return,
             }
@@ -244,7 +244,7 @@ impl Groups {
     fn expire_offsets(&mut self, now: Now, outcome: &mut GroupsOutcome) {
         let start = self.expiry_cursor.take().unwrap_or_default();
         for (checked, (_, group)) in self.groups.range(start..).enumerate() {
-            let mut turn = Turn {
+            let mut decision = Decision {
                 group_id: &group.id,
                 settings: &self.settings,
                 cluster: &*self.cluster,
@@ -252,7 +252,7 @@ impl Groups {
                 has_offsets: !group.offsets.is_empty(),
                 outcome,
             };
-            group.delete_expired(&mut turn);
+            group.delete_expired(&mut decision);
             if checked == CHECKED_GROUPS_MAX || outcome.records.len() >= EXPIRED_RECORDS_MAX {
                 // the group may have further expired offsets
                 self.expiry_cursor = Some(group.id.clone());

@@ -11,6 +11,7 @@ mod apply;
 mod classic;
 mod cluster;
 mod consumer;
+mod decision;
 mod flat_map;
 mod foreign;
 mod group;
@@ -24,13 +25,12 @@ mod subscription;
 #[cfg(test)]
 mod tests;
 mod text;
-mod turn;
 mod typed;
 
 pub use cluster::{Cluster, FixedCluster, TopicInfo};
+pub use decision::{GroupsOutcome, Token};
 pub use groups::Groups;
 pub use record::{Record, Transaction};
 pub use request::{Caller, Reply, Request};
 pub use settings::Settings;
 pub use streams::StreamsHeartbeatReply;
-pub use turn::{GroupsOutcome, Token};

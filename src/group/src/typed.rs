@@ -12,9 +12,9 @@ use milena_wire::messages::offset_commit_request::OffsetCommitRequest;
 
 use crate::classic::Subscriptions;
 use crate::consumer::Consumer;
+use crate::decision::Decision;
 use crate::foreign::Foreign;
 use crate::streams::Streams;
-use crate::turn::Turn;
 
 /// The types of groups beside the classic one.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -54,11 +54,11 @@ pub(crate) trait Membership {
     /// Takes a record of the log. After a compaction, records come in any order.
     fn load(&mut self, record: &GroupRecord);
     /// Starts the timers when the log is loaded.
-    fn activate(&mut self, turn: &mut Turn<'_>);
+    fn activate(&mut self, decision: &mut Decision<'_>);
     /// No deadline of the group is earlier.
     fn next_check(&self) -> Instant;
     /// Does what is due, and moves [`Membership::next_check`] into the future.
-    fn expire(&mut self, turn: &mut Turn<'_>);
+    fn expire(&mut self, decision: &mut Decision<'_>);
     /// Checks whether the member in `request` may commit these offsets.
     fn check_commit(&self, request: &OffsetCommitRequest, kind: CommitKind) -> Result<(), ErrorCode>;
     /// Checks whether a member may read offsets.
@@ -96,8 +96,8 @@ impl Typed {
     }
 
     /// Writes the records that delete the group.
-    pub(crate) fn delete(&self, turn: &mut Turn<'_>) {
-        self.tombstones(turn.group_id).into_iter().for_each(|tombstone| turn.write(tombstone));
+    pub(crate) fn delete(&self, decision: &mut Decision<'_>) {
+        self.tombstones(decision.group_id).into_iter().for_each(|tombstone| decision.write(tombstone));
     }
 }
 

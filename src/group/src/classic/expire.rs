@@ -7,7 +7,7 @@ use milena_types::{ErrorCode, Instant};
 use milena_wire::Str;
 
 use super::{Classic, NEVER, Phase};
-use crate::turn::Turn;
+use crate::decision::Decision;
 
 /// The shortest time between two checks of a group, so that no choice of timeouts by clients keeps the
 /// coordinator busy.
@@ -23,26 +23,26 @@ impl Classic {
     }
 
     /// Lets a group rebalance that has more members than allowed, since the limit was lowered.
-    pub(crate) fn shrink(&mut self, turn: &mut Turn<'_>) {
-        let (size, max) = (self.members.len(), turn.settings.max_size);
-        self.rebalance(turn, format_args!("it has {size} members, and the limit is {max}"));
+    pub(crate) fn shrink(&mut self, decision: &mut Decision<'_>) {
+        let (size, max) = (self.members.len(), decision.settings.max_size);
+        self.rebalance(decision, format_args!("it has {size} members, and the limit is {max}"));
     }
 
     /// Does what is due.
-    pub(crate) fn expire(&mut self, turn: &mut Turn<'_>) {
-        let now = turn.time();
+    pub(crate) fn expire(&mut self, decision: &mut Decision<'_>) {
+        let now = decision.time();
         self.next_check = NEVER;
-        self.expire_pending(turn);
-        self.expire_sessions(turn);
+        self.expire_pending(decision);
+        self.expire_sessions(decision);
         if self.phase_deadline() <= now {
-            self.expire_phase(turn);
+            self.expire_phase(decision);
         }
         self.next_check = self.earliest_deadline().max(now.after(CHECK_INTERVAL_MIN));
     }
 
     /// Forgets clients that were asked to join with an id and did not.
-    fn expire_pending(&mut self, turn: &mut Turn<'_>) {
-        let now = turn.time();
+    fn expire_pending(&mut self, decision: &mut Decision<'_>) {
+        let now = decision.time();
         let gone: Vec<Str> =
             self.pending.iter().filter(|(_, until)| **until <= now).map(|(id, _)| id.clone()).collect();
         for member_id in &gone {
@@ -50,13 +50,13 @@ impl Classic {
         }
         if !gone.is_empty() {
             sometimes!("a client was given a member id and never joined");
-            self.after_removal(turn, false, format_args!("clients did not join"));
+            self.after_removal(decision, false, format_args!("clients did not join"));
         }
     }
 
     /// Removes members that sent no heartbeat in time.
-    fn expire_sessions(&mut self, turn: &mut Turn<'_>) {
-        let now = turn.time();
+    fn expire_sessions(&mut self, decision: &mut Decision<'_>) {
+        let now = decision.time();
         let mut failed: Vec<Str> = Vec::new();
         for (member_id, member) in self.members.iter_mut().filter(|(_, member)| member.deadline <= now) {
             match member.is_waiting() {
@@ -66,49 +66,52 @@ impl Classic {
             }
         }
         for member_id in &failed {
-            self.remove_member(turn, member_id, ErrorCode::UnknownMemberId);
+            self.remove_member(decision, member_id, ErrorCode::UnknownMemberId);
         }
         if !failed.is_empty() {
             self.after_removal(
-                turn,
+                decision,
                 true,
                 format_args!("{} members sent no heartbeat in time", failed.len()),
             );
         }
     }
 
-    fn expire_phase(&mut self, turn: &mut Turn<'_>) {
-        let now = turn.time();
+    fn expire_phase(&mut self, decision: &mut Decision<'_>) {
+        let now = decision.time();
         match &mut self.phase {
             Phase::Preparing { until, initial: Some(initial) }
                 if initial.has_new_member && !initial.remaining.is_zero() =>
             {
-                let delay = turn.settings.initial_rebalance_delay.min(initial.remaining);
+                let delay = decision.settings.initial_rebalance_delay.min(initial.remaining);
                 initial.has_new_member = false;
                 initial.remaining -= delay;
                 *until = now.after(delay);
             }
-            Phase::Preparing { .. } => self.complete_join(turn),
-            Phase::Completing { .. } | Phase::Stable { .. } => self.expire_syncs(turn),
+            Phase::Preparing { .. } => self.complete_join(decision),
+            Phase::Completing { .. } | Phase::Stable { .. } => self.expire_syncs(decision),
             Phase::Empty => {}
         }
     }
 
     /// Removes members that did not ask for their assignment in time. If the leader is one of them, no member
     /// else has got an assignment.
-    fn expire_syncs(&mut self, turn: &mut Turn<'_>) {
+    fn expire_syncs(&mut self, decision: &mut Decision<'_>) {
         if let Phase::Stable { sync_until } = &mut self.phase {
             *sync_until = NEVER;
         }
         let absent: Vec<Str> =
             self.members.iter().filter(|(_, member)| !member.has_synced).map(|(id, _)| id.clone()).collect();
         for member_id in &absent {
-            self.remove_member(turn, member_id, ErrorCode::UnknownMemberId);
+            self.remove_member(decision, member_id, ErrorCode::UnknownMemberId);
         }
         if !absent.is_empty() {
             sometimes!("members did not ask for their assignment in time");
             let count = absent.len();
-            self.rebalance(turn, format_args!("{count} members did not ask for their assignment in time"));
+            self.rebalance(
+                decision,
+                format_args!("{count} members did not ask for their assignment in time"),
+            );
         }
     }
 

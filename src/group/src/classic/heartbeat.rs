@@ -4,16 +4,20 @@ use milena_types::ErrorCode;
 use milena_wire::messages::heartbeat_request::HeartbeatRequest;
 
 use super::{Classic, Phase};
-use crate::turn::Turn;
+use crate::decision::Decision;
 
 impl Classic {
     /// Handles a Heartbeat request.
-    pub(crate) fn heartbeat(&mut self, turn: &Turn<'_>, request: &HeartbeatRequest) -> Result<(), ErrorCode> {
+    pub(crate) fn heartbeat(
+        &mut self,
+        decision: &Decision<'_>,
+        request: &HeartbeatRequest,
+    ) -> Result<(), ErrorCode> {
         self.check_member(&request.member_id, request.group_instance_id.as_ref())?;
         if request.generation_id != self.generation {
             return Err(ErrorCode::IllegalGeneration);
         }
-        self.renew_session(&request.member_id, turn.time());
+        self.renew_session(&request.member_id, decision.time());
         match self.phase {
             Phase::Preparing { .. } => Err(ErrorCode::RebalanceInProgress),
             _ => Ok(()),

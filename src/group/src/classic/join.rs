@@ -8,8 +8,8 @@ use milena_wire::messages::join_group_request::JoinGroupRequest;
 use milena_wire::messages::join_group_response::{JoinGroupResponse, JoinGroupResponseMember};
 
 use super::{Classic, Member, Phase, join_error};
+use crate::decision::{Decision, Token};
 use crate::text::Quoted;
-use crate::turn::{Token, Turn};
 use crate::{Caller, Reply};
 
 /// The first version in which a new member must join again with the id that it is given (KIP-394).
@@ -50,21 +50,21 @@ impl Join {
 
 impl Classic {
     /// Handles a JoinGroup request.
-    pub(crate) fn join(&mut self, turn: &mut Turn<'_>, join: Join) {
+    pub(crate) fn join(&mut self, decision: &mut Decision<'_>, join: Join) {
         let member_id = &join.request.member_id;
-        if !self.has_room_for(&join.request, turn.settings.max_size) {
-            turn.note(format_args!("refused a member, because the group is full"));
-            turn.reply(join.token, join_error(&Str::new(), ErrorCode::GroupMaxSizeReached));
+        if !self.has_room_for(&join.request, decision.settings.max_size) {
+            decision.note(format_args!("refused a member, because the group is full"));
+            decision.reply(join.token, join_error(&Str::new(), ErrorCode::GroupMaxSizeReached));
             self.pending.remove(member_id);
-            let was_member = self.remove_member(turn, member_id, ErrorCode::GroupMaxSizeReached);
-            return self.after_removal(turn, was_member, format_args!("a member was refused"));
+            let was_member = self.remove_member(decision, member_id, ErrorCode::GroupMaxSizeReached);
+            return self.after_removal(decision, was_member, format_args!("a member was refused"));
         }
         if !self.supports(&join.request) {
-            return turn.reply(join.token, join_error(member_id, ErrorCode::InconsistentGroupProtocol));
+            return decision.reply(join.token, join_error(member_id, ErrorCode::InconsistentGroupProtocol));
         }
         match member_id.as_bytes().is_empty() {
-            true => self.join_without_id(turn, join),
-            false => self.join_with_id(turn, join),
+            true => self.join_without_id(decision, join),
+            false => self.join_with_id(decision, join),
         }
     }
 
@@ -97,30 +97,30 @@ impl Classic {
             && request.protocols.iter().any(|protocol| supporters(&protocol.name) == self.members.len())
     }
 
-    fn join_without_id(&mut self, turn: &mut Turn<'_>, join: Join) {
+    fn join_without_id(&mut self, decision: &mut Decision<'_>, join: Join) {
         let instance_id = join.request.group_instance_id.clone();
         let member_id = self.new_member_id(&join);
         let replaced =
             instance_id.as_ref().and_then(|instance_id| self.static_members.get(instance_id)).cloned();
         if let Some(replaced) = replaced {
-            return self.replace_static_member(turn, join, &replaced, member_id);
+            return self.replace_static_member(decision, join, &replaced, member_id);
         }
         if instance_id.is_none() && join.caller.version >= MEMBER_ID_REQUIRED_SINCE {
-            let until = turn.time().after(super::millis(join.request.session_timeout_ms));
+            let until = decision.time().after(super::millis(join.request.session_timeout_ms));
             self.add_pending(member_id.clone(), until);
-            return turn.reply(join.token, join_error(&member_id, ErrorCode::MemberIdRequired));
+            return decision.reply(join.token, join_error(&member_id, ErrorCode::MemberIdRequired));
         }
-        self.add_member(turn, &join, member_id);
+        self.add_member(decision, &join, member_id);
     }
 
-    fn join_with_id(&mut self, turn: &mut Turn<'_>, join: Join) {
+    fn join_with_id(&mut self, decision: &mut Decision<'_>, join: Join) {
         let Join { token, ref request, .. } = join;
         let member_id = &request.member_id;
         if request.group_instance_id.is_none() && self.pending.contains(member_id) {
-            return self.add_member(turn, &join, member_id.detached());
+            return self.add_member(decision, &join, member_id.detached());
         }
         if let Err(code) = self.check_member(member_id, request.group_instance_id.as_ref()) {
-            return turn.reply(token, join_error(member_id, code));
+            return decision.reply(token, join_error(member_id, code));
         }
         let is_unchanged =
             self.members.get(member_id).is_some_and(|member| member.has_protocols(&request.protocols));
@@ -133,19 +133,19 @@ impl Classic {
             Phase::Stable { .. } => is_leader || !is_unchanged,
         };
         if !needs_rebalance {
-            return turn.reply(token, Reply::JoinGroup(self.joined(member_id)));
+            return decision.reply(token, Reply::JoinGroup(self.joined(member_id)));
         }
         self.update_member(member_id, request);
-        self.wait_for_members(turn, member_id, token);
+        self.wait_for_members(decision, member_id, token);
         let role = if is_leader { "the leader" } else { "a member" };
-        self.rebalance(turn, format_args!("{role} joined again, reason: {}", join.reason()));
+        self.rebalance(decision, format_args!("{role} joined again, reason: {}", join.reason()));
     }
 
     /// Adds a member to the group, which rebalances.
-    fn add_member(&mut self, turn: &mut Turn<'_>, join: &Join, member_id: Str) {
+    fn add_member(&mut self, decision: &mut Decision<'_>, join: &Join, member_id: Str) {
         self.pending.remove(&member_id);
         let mut member = Member::joining(&join.caller, &join.request);
-        member.deadline = turn.time().after(NEW_MEMBER_JOIN_TIMEOUT);
+        member.deadline = decision.time().after(NEW_MEMBER_JOIN_TIMEOUT);
         member.join = Some(join.token);
         if self.members.is_empty() {
             self.protocol_type = Some(join.request.protocol_type.detached());
@@ -155,7 +155,10 @@ impl Classic {
             initial.has_new_member = true;
         }
         self.insert_member(member_id.clone(), Box::new(member));
-        self.rebalance(turn, format_args!("member {} joined, reason: {}", Quoted(&member_id), join.reason()));
+        self.rebalance(
+            decision,
+            format_args!("member {} joined, reason: {}", Quoted(&member_id), join.reason()),
+        );
     }
 
     /// The answer to a member that has joined the current generation.

@@ -5,25 +5,33 @@ use milena_wire::messages::leave_group_request::MemberIdentity;
 use milena_wire::messages::leave_group_response::MemberResponse;
 
 use super::Classic;
+use crate::decision::Decision;
 use crate::text::Quoted;
-use crate::turn::Turn;
 
 impl Classic {
     /// Removes `members`. Returns a result for each of them.
-    pub(crate) fn leave(&mut self, turn: &mut Turn<'_>, members: &[MemberIdentity]) -> Vec<MemberResponse> {
+    pub(crate) fn leave(
+        &mut self,
+        decision: &mut Decision<'_>,
+        members: &[MemberIdentity],
+    ) -> Vec<MemberResponse> {
         let mut was_member = false;
         let mut results = Vec::with_capacity(members.len());
         for identity in members {
-            let left = self.leave_one(turn, identity);
+            let left = self.leave_one(decision, identity);
             was_member |= left == Ok(true);
             results.push(left_result(identity, left.err()));
         }
-        self.after_removal(turn, was_member, format_args!("members left"));
+        self.after_removal(decision, was_member, format_args!("members left"));
         results
     }
 
     /// Removes one member. Returns whether it was a full member, not one that was about to join.
-    fn leave_one(&mut self, turn: &mut Turn<'_>, identity: &MemberIdentity) -> Result<bool, ErrorCode> {
+    fn leave_one(
+        &mut self,
+        decision: &mut Decision<'_>,
+        identity: &MemberIdentity,
+    ) -> Result<bool, ErrorCode> {
         let instance_id = identity.group_instance_id.as_ref();
         let member_id = match (identity.member_id.as_bytes().is_empty(), instance_id) {
             // an administrator knows only the instance id
@@ -37,8 +45,8 @@ impl Classic {
         }
         self.check_member(&member_id, instance_id)?;
         let reason = identity.reason.as_ref().map_or("not provided", |reason| reason);
-        turn.note(format_args!("member {} left, reason: {}", Quoted(&member_id), Quoted(reason)));
-        Ok(self.remove_member(turn, &member_id, ErrorCode::UnknownMemberId))
+        decision.note(format_args!("member {} left, reason: {}", Quoted(&member_id), Quoted(reason)));
+        Ok(self.remove_member(decision, &member_id, ErrorCode::UnknownMemberId))
     }
 }
 

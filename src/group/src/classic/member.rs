@@ -9,8 +9,8 @@ use milena_wire::messages::group_metadata_value::MemberMetadata;
 use milena_wire::messages::join_group_request::{JoinGroupRequest, JoinGroupRequestProtocol};
 
 use crate::Caller;
+use crate::decision::Token;
 use crate::text::detached;
-use crate::turn::Token;
 
 /// No deadline.
 pub(crate) const NEVER: Instant = Instant(u64::MAX);

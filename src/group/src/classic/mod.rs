@@ -26,9 +26,9 @@ use milena_wire::messages::join_group_response::JoinGroupResponse;
 use milena_wire::messages::sync_group_response::SyncGroupResponse;
 
 use crate::Reply;
+use crate::decision::Decision;
 use crate::flat_map::FlatMap;
 use crate::subscription::subscribed_topics;
-use crate::turn::Turn;
 pub(crate) use join::{Join, MEMBER_ID_REQUIRED_SINCE};
 pub(crate) use leave::left_result;
 pub(crate) use member::{Member, NEVER, millis};
@@ -253,9 +253,9 @@ impl Classic {
 
     /// Removes a member that has left or failed, and refuses its requests. Another one becomes the leader if
     /// necessary. Returns whether it was a member.
-    fn remove_member(&mut self, turn: &mut Turn<'_>, member_id: &Str, code: ErrorCode) -> bool {
+    fn remove_member(&mut self, decision: &mut Decision<'_>, member_id: &Str, code: ErrorCode) -> bool {
         let Some(member) = self.take_member(member_id) else { return false };
-        refuse(turn, &member, &Str::new(), code);
+        refuse(decision, &member, &Str::new(), code);
         if self.leader.as_ref() == Some(member_id) {
             self.leader = self.members.keys().next().cloned();
         }
@@ -263,11 +263,11 @@ impl Classic {
     }
 
     /// Lets a request of a member wait for the other members.
-    fn wait_for_members(&mut self, turn: &mut Turn<'_>, member_id: &Str, token: u64) {
+    fn wait_for_members(&mut self, decision: &mut Decision<'_>, member_id: &Str, token: u64) {
         let Some(member) = self.members.get_mut(member_id) else { return };
         match member.join.replace(token) {
             // the client has sent the request again, and does not wait for the first answer
-            Some(earlier) => turn.reply(earlier, join_error(member_id, ErrorCode::RebalanceInProgress)),
+            Some(earlier) => decision.reply(earlier, join_error(member_id, ErrorCode::RebalanceInProgress)),
             None => self.joining += 1,
         }
     }
@@ -296,12 +296,12 @@ impl Subscriptions {
 }
 
 /// Refuses the waiting requests of `member`.
-fn refuse(turn: &mut Turn<'_>, member: &Member, member_id: &Str, code: ErrorCode) {
+fn refuse(decision: &mut Decision<'_>, member: &Member, member_id: &Str, code: ErrorCode) {
     if let Some(token) = member.join {
-        turn.reply(token, join_error(member_id, code));
+        decision.reply(token, join_error(member_id, code));
     }
     if let Some(token) = member.sync {
-        turn.reply(token, sync_error(code));
+        decision.reply(token, sync_error(code));
     }
 }
 

@@ -12,7 +12,7 @@ use milena_wire::Str;
 
 use super::{Classic, Initial, Phase, sync_error};
 use crate::Reply;
-use crate::turn::Turn;
+use crate::decision::Decision;
 
 /// If none of the remaining members joins in time, the group waits again, for at least this long. Clients
 /// choose the rebalance timeout, and may choose zero.
@@ -20,30 +20,35 @@ const WAIT_AGAIN_MIN: Duration = Duration::from_secs(1);
 
 impl Classic {
     /// Begins a rebalance, or goes on with the one that the group is in.
-    pub(super) fn rebalance(&mut self, turn: &mut Turn<'_>, reason: Arguments<'_>) {
+    pub(super) fn rebalance(&mut self, decision: &mut Decision<'_>, reason: Arguments<'_>) {
         if !matches!(self.phase, Phase::Preparing { .. }) {
-            self.begin_rebalance(turn, reason);
+            self.begin_rebalance(decision, reason);
         }
-        self.complete_join_if_ready(turn);
+        self.complete_join_if_ready(decision);
     }
 
     /// Begins a rebalance if a member was removed, or goes on with one that may have waited for it.
-    pub(super) fn after_removal(&mut self, turn: &mut Turn<'_>, was_member: bool, reason: Arguments<'_>) {
+    pub(super) fn after_removal(
+        &mut self,
+        decision: &mut Decision<'_>,
+        was_member: bool,
+        reason: Arguments<'_>,
+    ) {
         match self.phase {
             Phase::Empty => {}
-            Phase::Preparing { .. } => self.complete_join_if_ready(turn),
-            Phase::Completing { .. } | Phase::Stable { .. } if was_member => self.rebalance(turn, reason),
+            Phase::Preparing { .. } => self.complete_join_if_ready(decision),
+            Phase::Completing { .. } | Phase::Stable { .. } if was_member => self.rebalance(decision, reason),
             Phase::Completing { .. } | Phase::Stable { .. } => {}
         }
     }
 
-    fn begin_rebalance(&mut self, turn: &mut Turn<'_>, reason: Arguments<'_>) {
-        turn.note(format_args!("rebalance after generation {}, because {reason}", self.generation));
-        let now = turn.time();
+    fn begin_rebalance(&mut self, decision: &mut Decision<'_>, reason: Arguments<'_>) {
+        decision.note(format_args!("rebalance after generation {}, because {reason}", self.generation));
+        let now = decision.time();
         let timeout = self.rebalance_timeout();
         self.phase = match self.phase {
             Phase::Empty => {
-                let delay = turn.settings.initial_rebalance_delay;
+                let delay = decision.settings.initial_rebalance_delay;
                 let initial = Initial { remaining: timeout.saturating_sub(delay), has_new_member: false };
                 Phase::Preparing { until: now.after(delay), initial: Some(initial) }
             }
@@ -51,49 +56,49 @@ impl Classic {
         };
         self.check_phase();
         // they join again
-        self.refuse_syncs(turn, ErrorCode::RebalanceInProgress);
+        self.refuse_syncs(decision, ErrorCode::RebalanceInProgress);
     }
 
     /// Refuses the requests of members that wait for an assignment. Their sessions begin again.
-    pub(super) fn refuse_syncs(&mut self, turn: &mut Turn<'_>, code: ErrorCode) {
-        let now = turn.time();
+    pub(super) fn refuse_syncs(&mut self, decision: &mut Decision<'_>, code: ErrorCode) {
+        let now = decision.time();
         for member in self.members.values_mut() {
             if let Some(token) = member.sync.take() {
                 member.deadline = now.after(member.session());
                 self.next_check = self.next_check.min(member.deadline);
-                turn.reply(token, sync_error(code));
+                decision.reply(token, sync_error(code));
             }
         }
     }
 
     /// Completes the join phase when no member is missing. Groups that were empty wait for their delay.
-    pub(super) fn complete_join_if_ready(&mut self, turn: &mut Turn<'_>) {
+    pub(super) fn complete_join_if_ready(&mut self, decision: &mut Decision<'_>) {
         if matches!(self.phase, Phase::Preparing { initial: None, .. }) && self.has_all_joined() {
-            self.complete_join(turn);
+            self.complete_join(decision);
         }
     }
 
     /// Begins the next generation with the members that have joined.
-    pub(super) fn complete_join(&mut self, turn: &mut Turn<'_>) {
+    pub(super) fn complete_join(&mut self, decision: &mut Decision<'_>) {
         let is_missing = |member: &super::Member| member.join.is_none() && member.instance_id.is_none();
         let missing: Vec<Str> =
             self.members.iter().filter(|(_, member)| is_missing(member)).map(|(id, _)| id.clone()).collect();
         for member_id in &missing {
-            self.remove_member(turn, member_id, ErrorCode::UnknownMemberId);
+            self.remove_member(decision, member_id, ErrorCode::UnknownMemberId);
         }
         if !missing.is_empty() {
-            turn.note(format_args!("removed {} members that did not join in time", missing.len()));
+            decision.note(format_args!("removed {} members that did not join in time", missing.len()));
         }
         if self.members.is_empty() {
             self.generation = next_generation(self.generation);
-            self.become_empty(turn);
+            self.become_empty(decision);
         } else if self.elect_joined_leader() {
             self.generation = next_generation(self.generation);
-            self.begin_sync(turn);
+            self.begin_sync(decision);
         } else {
             sometimes!("only static members are left, and none of them joined");
             let wait = self.rebalance_timeout().max(WAIT_AGAIN_MIN);
-            self.phase = Phase::Preparing { until: turn.time().after(wait), initial: None };
+            self.phase = Phase::Preparing { until: decision.time().after(wait), initial: None };
             self.check_phase();
         }
     }
@@ -110,26 +115,26 @@ impl Classic {
         true
     }
 
-    fn become_empty(&mut self, turn: &mut Turn<'_>) {
+    fn become_empty(&mut self, decision: &mut Decision<'_>) {
         self.phase = Phase::Empty;
         self.protocol = None;
         self.leader = None;
         // a group that never had an assignment needs no record
-        if self.is_recorded || turn.has_offsets {
-            turn.note(format_args!("is empty in generation {}", self.generation));
-            let record = self.to_record(turn.group_id, turn.now.wall, |_, _| Bytes::new());
-            turn.write(record);
+        if self.is_recorded || decision.has_offsets {
+            decision.note(format_args!("is empty in generation {}", self.generation));
+            let record = self.to_record(decision.group_id, decision.now.wall, |_, _| Bytes::new());
+            decision.write(record);
         }
     }
 
     /// Tells the members about the new generation.
-    fn begin_sync(&mut self, turn: &mut Turn<'_>) {
+    fn begin_sync(&mut self, decision: &mut Decision<'_>) {
         self.protocol = Some(self.select_protocol());
-        self.phase = Phase::Completing { until: turn.time().after(self.rebalance_timeout()) };
+        self.phase = Phase::Completing { until: decision.time().after(self.rebalance_timeout()) };
         self.check_phase();
-        turn.note(format_args!("generation {} has {} members", self.generation, self.members.len()));
+        decision.note(format_args!("generation {} has {} members", self.generation, self.members.len()));
         let mut joined = Vec::with_capacity(self.joining);
-        let now = turn.time();
+        let now = decision.time();
         for (member_id, member) in self.members.iter_mut() {
             member.is_new = false;
             member.has_synced = false;
@@ -141,7 +146,7 @@ impl Classic {
         }
         self.joining = 0;
         for (token, member_id) in joined {
-            turn.reply(token, Reply::JoinGroup(self.joined(&member_id)));
+            decision.reply(token, Reply::JoinGroup(self.joined(&member_id)));
         }
     }
 

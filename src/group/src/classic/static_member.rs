@@ -7,7 +7,7 @@ use milena_wire::Str;
 
 use super::{Classic, Join, Member, Phase, refuse};
 use crate::Reply;
-use crate::turn::Turn;
+use crate::decision::Decision;
 
 /// The first version in which a leader can be told to keep the assignment (KIP-814).
 const SKIP_ASSIGNMENT_SINCE: i16 = 9;
@@ -16,13 +16,13 @@ impl Classic {
     /// Puts a joining member in the place of the one with the same instance id.
     pub(super) fn replace_static_member(
         &mut self,
-        turn: &mut Turn<'_>,
+        decision: &mut Decision<'_>,
         join: Join,
         replaced_id: &Str,
         member_id: Str,
     ) {
         let Some(replaced) = self.take_member(replaced_id) else { return };
-        refuse(turn, &replaced, replaced_id, ErrorCode::FencedInstanceId);
+        refuse(decision, &replaced, replaced_id, ErrorCode::FencedInstanceId);
         let former_leader = self.leader.clone();
         if self.leader.as_ref() == Some(replaced_id) {
             self.leader = Some(member_id.clone());
@@ -31,28 +31,28 @@ impl Classic {
         member.assignment = replaced.assignment.clone();
         member.has_synced = replaced.has_synced;
         member.is_new = false;
-        member.deadline = turn.time().after(member.session());
+        member.deadline = decision.time().after(member.session());
         self.insert_member(member_id.clone(), Box::new(member));
 
         let is_stable = matches!(self.phase, Phase::Stable { .. });
         if is_stable && self.protocol.as_ref() == Some(&self.select_protocol()) {
             sometimes!("a static member was replaced without a rebalance");
-            return self.keep_assignment(turn, &join, &member_id, former_leader);
+            return self.keep_assignment(decision, &join, &member_id, former_leader);
         }
-        self.wait_for_members(turn, &member_id, join.token);
-        self.rebalance(turn, format_args!("a static member was replaced, reason: {}", join.reason()));
+        self.wait_for_members(decision, &member_id, join.token);
+        self.rebalance(decision, format_args!("a static member was replaced, reason: {}", join.reason()));
     }
 
     /// Lets the new member have the assignment of its predecessor.
     fn keep_assignment(
         &mut self,
-        turn: &mut Turn<'_>,
+        decision: &mut Decision<'_>,
         join: &Join,
         member_id: &Str,
         former_leader: Option<Str>,
     ) {
-        let record = self.to_record(turn.group_id, self.since, |_, member| member.assignment.clone());
-        turn.write(record);
+        let record = self.to_record(decision.group_id, self.since, |_, member| member.assignment.clone());
+        decision.write(record);
         let mut response = self.joined(member_id);
         if join.caller.version >= SKIP_ASSIGNMENT_SINCE {
             response.skip_assignment = self.leader.as_ref() == Some(member_id);
@@ -61,6 +61,6 @@ impl Classic {
             response.leader = former_leader.unwrap_or_default();
             response.members = Vec::new();
         }
-        turn.reply(join.token, Reply::JoinGroup(response));
+        decision.reply(join.token, Reply::JoinGroup(response));
     }
 }

@@ -10,30 +10,30 @@ use milena_wire::messages::sync_group_response::SyncGroupResponse;
 
 use super::{Classic, Phase, sync_error};
 use crate::Reply;
-use crate::turn::{Token, Turn};
+use crate::decision::{Decision, Token};
 
 /// The most bytes of the assignments of a generation, which are written in one record with the members.
 const ASSIGNMENTS_BYTES_MAX: usize = 7 * 1024 * 1024;
 
 impl Classic {
     /// Handles a SyncGroup request.
-    pub(crate) fn sync(&mut self, turn: &mut Turn<'_>, token: Token, request: SyncGroupRequest) {
+    pub(crate) fn sync(&mut self, decision: &mut Decision<'_>, token: Token, request: SyncGroupRequest) {
         if let Err(code) = self.check_sync(&request) {
-            return turn.reply(token, sync_error(code));
+            return decision.reply(token, sync_error(code));
         }
         let member_id = &request.member_id;
         let Some(member) = self.members.get_mut(member_id) else { return };
         member.has_synced = true;
         if let Phase::Stable { .. } = self.phase {
             let assignment = member.assignment.clone();
-            return turn.reply(token, self.synced(assignment));
+            return decision.reply(token, self.synced(assignment));
         }
         if let Some(earlier) = member.sync.replace(token) {
             // the client has sent the request again, and does not wait for the first answer
-            turn.reply(earlier, sync_error(ErrorCode::RebalanceInProgress));
+            decision.reply(earlier, sync_error(ErrorCode::RebalanceInProgress));
         }
         if self.leader.as_ref() == Some(member_id) {
-            self.assign(turn, request.assignments);
+            self.assign(decision, request.assignments);
         }
     }
 
@@ -57,17 +57,17 @@ impl Classic {
     }
 
     /// Records the assignment of the leader, which makes the group stable, and sends the members their parts.
-    fn assign(&mut self, turn: &mut Turn<'_>, assignments: Vec<SyncGroupRequestAssignment>) {
+    fn assign(&mut self, decision: &mut Decision<'_>, assignments: Vec<SyncGroupRequestAssignment>) {
         let bytes: usize = assignments.iter().map(|part| part.assignment.len()).sum();
         if bytes > ASSIGNMENTS_BYTES_MAX {
-            return self.refuse_assignment(turn, bytes);
+            return self.refuse_assignment(decision, bytes);
         }
         let assignments: BTreeMap<Str, Bytes> =
             assignments.into_iter().map(|part| (part.member_id, part.assignment)).collect();
         let part_of = |member_id: &Str| assignments.get(member_id).cloned().unwrap_or_default();
-        let record = self.to_record(turn.group_id, turn.now.wall, |member_id, _| part_of(member_id));
-        turn.write(record);
-        let now = turn.time();
+        let record = self.to_record(decision.group_id, decision.now.wall, |member_id, _| part_of(member_id));
+        decision.write(record);
+        let now = decision.time();
         let mut waiting = Vec::with_capacity(self.members.len());
         for (member_id, member) in self.members.iter_mut() {
             if let Some(token) = member.sync.take() {
@@ -77,14 +77,14 @@ impl Classic {
             }
         }
         for (token, assignment) in waiting {
-            turn.reply(token, self.synced(assignment));
+            decision.reply(token, self.synced(assignment));
         }
     }
 
-    fn refuse_assignment(&mut self, turn: &mut Turn<'_>, bytes: usize) {
-        turn.warn(format_args!("its assignment has {bytes} bytes, more than {ASSIGNMENTS_BYTES_MAX}"));
-        self.refuse_syncs(turn, ErrorCode::UnknownServerError);
-        self.rebalance(turn, format_args!("the assignment is too large"));
+    fn refuse_assignment(&mut self, decision: &mut Decision<'_>, bytes: usize) {
+        decision.warn(format_args!("its assignment has {bytes} bytes, more than {ASSIGNMENTS_BYTES_MAX}"));
+        self.refuse_syncs(decision, ErrorCode::UnknownServerError);
+        self.rebalance(decision, format_args!("the assignment is too large"));
     }
 
     fn synced(&self, assignment: Bytes) -> Reply {

@@ -9,9 +9,9 @@ use milena_wire::messages::consumer_group_heartbeat_response::ConsumerGroupHeart
 
 use super::member::AWAY;
 use super::{Consumer, Refusal, pattern};
+use crate::decision::Decision;
 use crate::group::Group;
 use crate::text::Quoted;
-use crate::turn::Turn;
 use crate::typed::{GroupType, Typed};
 use crate::{Caller, Groups, GroupsOutcome};
 
@@ -40,8 +40,8 @@ impl Groups {
                 if request.member_epoch == 0 {
                     self.create_for_member(group_id)?;
                 }
-                self.with_group(group_id, now, outcome, |group, turn| {
-                    group.consumer_heartbeat(turn, caller, &request)
+                self.with_group(group_id, now, outcome, |group, decision| {
+                    group.consumer_heartbeat(decision, caller, &request)
                 })
                 .unwrap_or_else(|| {
                     Err((ErrorCode::GroupIdNotFound, format!("Consumer group {group_id} not found.")))
@@ -69,11 +69,11 @@ impl Group {
 
     fn consumer_heartbeat(
         &mut self,
-        turn: &mut Turn<'_>,
+        decision: &mut Decision<'_>,
         caller: &Caller,
         request: &ConsumerGroupHeartbeatRequest,
     ) -> Result<ConsumerGroupHeartbeatResponse, Refusal> {
-        let config = &turn.config().consumer;
+        let config = &decision.config().consumer;
         check_assignor(request, config)?;
         if let Some(text) = request.subscribed_topic_regex.as_ref().filter(|_| request.member_epoch >= 0)
             && !text.is_empty()
@@ -86,10 +86,12 @@ impl Group {
             );
             return Err((ErrorCode::InvalidRegularExpression, message));
         }
-        let id = turn.group_id;
-        if request.member_epoch == 0 && !self.convert_empty(turn, GroupType::Consumer) && self.typed.is_none()
+        let id = decision.group_id;
+        if request.member_epoch == 0
+            && !self.convert_empty(decision, GroupType::Consumer)
+            && self.typed.is_none()
         {
-            self.upgrade(turn, config).map_err(|reason| {
+            self.upgrade(decision, config).map_err(|reason| {
                 let message =
                     format!("Cannot upgrade classic group {id} to consumer group because {reason}.");
                 (ErrorCode::GroupIdNotFound, message)
@@ -97,7 +99,7 @@ impl Group {
         }
         let is_classic = self.typed.is_none();
         match self.consumer() {
-            Some(group) => group.heartbeat(turn, config, caller, request),
+            Some(group) => group.heartbeat(decision, config, caller, request),
             // the removal of this member may have caused a downgrade, and the other error would stop it for good
             None if is_classic && request.member_epoch > 0 => Err((
                 ErrorCode::UnknownMemberId,

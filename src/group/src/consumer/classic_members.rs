@@ -20,7 +20,7 @@ use crate::Reply;
 use crate::classic::{
     self, CONSUMER, Classic, Join, MEMBER_ID_REQUIRED_SINCE, NEVER, join_error, left_result,
 };
-use crate::turn::Turn;
+use crate::decision::Decision;
 
 /// Classic members bring their own session timeouts.
 const OWN_SESSION: Duration = Duration::ZERO;
@@ -32,8 +32,12 @@ impl Consumer {
     }
 
     /// Answers JoinGroup at once.
-    pub(crate) fn classic_join(&mut self, turn: &mut Turn<'_>, join: &Join) -> Result<Reply, ErrorCode> {
-        let (request, config, now) = (&join.request, &turn.config().consumer, turn.time());
+    pub(crate) fn classic_join(
+        &mut self,
+        decision: &mut Decision<'_>,
+        join: &Join,
+    ) -> Result<Reply, ErrorCode> {
+        let (request, config, now) = (&join.request, &decision.config().consumer, decision.time());
         let instance_id = request.group_instance_id.as_ref();
         let is_known =
             self.members.contains_key(&request.member_id) || self.static_member(instance_id).is_some();
@@ -41,7 +45,7 @@ impl Consumer {
             && request.protocols.iter().any(|protocol| self.is_common(&protocol.name))
             && (is_known || config.allows_upgrade || config.allows_downgrade);
         let (metadata, owned) =
-            embedded::subscription(turn.cluster, &classic::Member::joining(&join.caller, request))
+            embedded::subscription(decision.cluster, &classic::Member::joining(&join.caller, request))
                 .filter(|_| is_supported)
                 .ok_or(ErrorCode::InconsistentGroupProtocol)?;
         let mut member_id = request.member_id.clone();
@@ -51,15 +55,15 @@ impl Consumer {
                 return Ok(join_error(&member_id, ErrorCode::MemberIdRequired));
             }
         } else if instance_id.is_some() {
-            self.member(turn.group_id, &member_id, instance_id).map_err(|(code, _)| code)?;
+            self.member(decision.group_id, &member_id, instance_id).map_err(|(code, _)| code)?;
         }
-        let is_changed = self.put_member(turn, &member_id, metadata).map_err(|(code, _)| code)?;
+        let is_changed = self.put_member(decision, &member_id, metadata).map_err(|(code, _)| code)?;
         sometimes!("a classic member joined a consumer group");
-        self.update_target(turn, config, is_changed);
+        self.update_target(decision, config, is_changed);
         let epoch = self.members[&member_id].current.epoch;
         // the successor of a static member owns nothing yet
         let owned = Some(if epoch > 0 { owned } else { Default::default() });
-        self.reconcile(turn, &member_id, &Report { epoch, owned });
+        self.reconcile(decision, &member_id, &Report { epoch, owned });
         self.renew(&member_id, now, OWN_SESSION, |member| member.rebalance_deadline(now));
         Ok(Reply::JoinGroup(JoinGroupResponse {
             generation_id: self.members[&member_id].current.epoch,
@@ -72,12 +76,12 @@ impl Consumer {
 
     fn classic_member(
         &self,
-        turn: &Turn<'_>,
+        decision: &Decision<'_>,
         member_id: &Str,
         instance_id: Option<&Str>,
         generation: i32,
     ) -> Result<&Member, ErrorCode> {
-        match self.member(turn.group_id, member_id, instance_id) {
+        match self.member(decision.group_id, member_id, instance_id) {
             Err((code, _)) => Err(code),
             Ok(member) if !member.is_classic() => Err(ErrorCode::UnknownMemberId),
             Ok(member) if member.current.epoch != generation => Err(ErrorCode::IllegalGeneration),
@@ -88,12 +92,12 @@ impl Consumer {
     /// Answers SyncGroup at once.
     pub(crate) fn classic_sync(
         &mut self,
-        turn: &mut Turn<'_>,
+        decision: &mut Decision<'_>,
         request: SyncGroupRequest,
     ) -> Result<Reply, ErrorCode> {
         let SyncGroupRequest { member_id, group_instance_id, protocol_type, protocol_name, .. } = request;
         let member =
-            self.classic_member(turn, &member_id, group_instance_id.as_ref(), request.generation_id)?;
+            self.classic_member(decision, &member_id, group_instance_id.as_ref(), request.generation_id)?;
         if protocol_type.as_ref().is_some_and(|name| *name != CONSUMER)
             || protocol_name
                 .as_ref()
@@ -102,10 +106,10 @@ impl Consumer {
             return Err(ErrorCode::InconsistentGroupProtocol);
         }
         if member.current.epoch < self.assignment_epoch && member.current.state != State::Unrevoked {
-            return Err(self.ask_to_join(turn, &member_id));
+            return Err(self.ask_to_join(decision, &member_id));
         }
-        let assignment = embedded::assignment(turn.cluster, member);
-        self.renew(&member_id, turn.time(), OWN_SESSION, |_| NEVER);
+        let assignment = embedded::assignment(decision.cluster, member);
+        self.renew(&member_id, decision.time(), OWN_SESSION, |_| NEVER);
         Ok(Reply::SyncGroup(SyncGroupResponse {
             protocol_type,
             protocol_name,
@@ -117,12 +121,12 @@ impl Consumer {
     /// Answers Heartbeat.
     pub(super) fn classic_heartbeat(
         &mut self,
-        turn: &mut Turn<'_>,
+        decision: &mut Decision<'_>,
         request: &HeartbeatRequest,
     ) -> Result<(), ErrorCode> {
         let member_id = &request.member_id;
-        self.classic_member(turn, member_id, request.group_instance_id.as_ref(), request.generation_id)?;
-        self.update_target(turn, &turn.config().consumer, false);
+        self.classic_member(decision, member_id, request.group_instance_id.as_ref(), request.generation_id)?;
+        self.update_target(decision, &decision.config().consumer, false);
         let Member { current, target, .. } = &*self.members[member_id];
         let can_step = match current.state {
             State::Stable => false,
@@ -133,14 +137,14 @@ impl Consumer {
                 .all(|one| current.assigned.contains_key(one) || !self.index.owned.contains_key(one)),
         };
         if can_step || current.epoch < self.assignment_epoch {
-            return Err(self.ask_to_join(turn, member_id));
+            return Err(self.ask_to_join(decision, member_id));
         }
-        self.renew(member_id, turn.time(), OWN_SESSION, |member| member.action_until);
+        self.renew(member_id, decision.time(), OWN_SESSION, |member| member.action_until);
         Ok(())
     }
 
-    fn ask_to_join(&mut self, turn: &Turn<'_>, member_id: &Str) -> ErrorCode {
-        let now = turn.time();
+    fn ask_to_join(&mut self, decision: &Decision<'_>, member_id: &Str) -> ErrorCode {
+        let now = decision.time();
         self.renew(member_id, now, OWN_SESSION, |member| {
             member.action_until.min(member.rebalance_deadline(now))
         });
@@ -150,7 +154,7 @@ impl Consumer {
     /// Answers LeaveGroup, with which administrators remove members of both protocols.
     pub(crate) fn classic_leave(
         &mut self,
-        turn: &mut Turn<'_>,
+        decision: &mut Decision<'_>,
         members: &[MemberIdentity],
     ) -> Vec<MemberResponse> {
         let mut leaving = BTreeMap::new();
@@ -158,13 +162,13 @@ impl Consumer {
             let instance_id = identity.group_instance_id.as_ref();
             let found = match self.static_member(instance_id) {
                 Some(member) if identity.member_id.is_empty() => Ok(member),
-                _ => self.member(turn.group_id, &identity.member_id, instance_id),
+                _ => self.member(decision.group_id, &identity.member_id, instance_id),
             };
             leaving.extend(found.iter().map(|member| (member.id.clone(), "left")));
             left_result(identity, found.err().map(|(code, _)| code))
         });
         let results = results.collect();
-        self.remove_members(turn, &leaving);
+        self.remove_members(decision, &leaving);
         results
     }
 }

@@ -16,7 +16,7 @@ use super::reconcile::Report;
 use super::record::{by_topic, of_topic};
 use super::{Consumer, Refusal};
 use crate::Caller;
-use crate::turn::Turn;
+use crate::decision::Decision;
 
 /// The heartbeat interval of a member that waits for partitions. A partition is not read from its revocation until the
 /// next heartbeat of its new owner.
@@ -26,14 +26,14 @@ impl Consumer {
     /// Answers a valid request with a member id.
     pub(super) fn heartbeat(
         &mut self,
-        turn: &mut Turn<'_>,
+        decision: &mut Decision<'_>,
         config: &ConsumerGroupConfig,
         caller: &Caller,
         request: &ConsumerGroupHeartbeatRequest,
     ) -> Result<ConsumerGroupHeartbeatResponse, Refusal> {
-        let (member_id, epoch, now) = (&request.member_id, request.member_epoch, turn.time());
+        let (member_id, epoch, now) = (&request.member_id, request.member_epoch, decision.time());
         if epoch < 0 {
-            return self.leave(turn, request);
+            return self.leave(decision, request);
         }
         let owned = request.topic_partitions.as_ref().map(|topics| {
             topics.iter().flat_map(|topic| of_topic(topic.topic_id, &topic.partitions)).collect()
@@ -42,11 +42,11 @@ impl Consumer {
         let known = self.sender(request, &report)?;
         let is_behind = known.is_none_or(|known| known.current.epoch != epoch);
         let is_changed = match new_metadata(known, caller, request) {
-            Some(metadata) => self.put_member(turn, member_id, metadata)?,
+            Some(metadata) => self.put_member(decision, member_id, metadata)?,
             None => false,
         };
-        self.update_target(turn, config, is_changed);
-        let has_news = self.reconcile(turn, member_id, &report);
+        self.update_target(decision, config, is_changed);
+        let has_news = self.reconcile(decision, member_id, &report);
         self.renew(member_id, now, config.session_timeout, |member| member.revocation_deadline(now));
 
         let current = &self.members[member_id].current;
@@ -100,7 +100,7 @@ impl Consumer {
 
     fn leave(
         &mut self,
-        turn: &mut Turn<'_>,
+        decision: &mut Decision<'_>,
         request: &ConsumerGroupHeartbeatRequest,
     ) -> Result<ConsumerGroupHeartbeatResponse, Refusal> {
         let (member_id, member_epoch) = (request.member_id.clone(), request.member_epoch);
@@ -108,9 +108,9 @@ impl Consumer {
         if member_epoch == AWAY {
             let assigned = member.current.assigned.keys().map(|partition| (*partition, 0)).collect();
             let away = Current { epoch: AWAY, assigned, revoking: BTreeMap::new(), ..member.current };
-            self.set_current(turn, &member_id, away);
+            self.set_current(decision, &member_id, away);
         } else {
-            self.remove_members(turn, &BTreeMap::from([(member_id.clone(), "left")]));
+            self.remove_members(decision, &BTreeMap::from([(member_id.clone(), "left")]));
         }
         Ok(ConsumerGroupHeartbeatResponse { member_id: Some(member_id), member_epoch, ..Default::default() })
     }

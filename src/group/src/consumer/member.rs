@@ -10,8 +10,8 @@ use milena_wire::messages::consumer_group_member_metadata_value::{
 
 use super::{Consumer, Partition, Refusal};
 use crate::classic::{NEVER, millis};
+use crate::decision::Decision;
 use crate::text::{Quoted, detached};
-use crate::turn::Turn;
 
 /// The epoch of a static member that has left and keeps its partitions for its successor.
 pub(super) const AWAY: i32 = -2;
@@ -210,7 +210,7 @@ impl Consumer {
     /// whether the group needs a new target assignment. An error changes nothing.
     pub(super) fn put_member(
         &mut self,
-        turn: &mut Turn<'_>,
+        decision: &mut Decision<'_>,
         member_id: &Str,
         metadata: Metadata,
     ) -> Result<bool, Refusal> {
@@ -227,8 +227,8 @@ impl Consumer {
             None => self.static_member(metadata.instance_id.as_ref()),
         };
         let added = bytes(member_id, &metadata).saturating_sub(known.map_or(0, Member::bytes));
-        let is_full = known.is_none() && self.members.len() >= turn.config().consumer.max_size;
-        if is_full || (added > 0 && !self.fits(turn.group_id, added)) {
+        let is_full = known.is_none() && self.members.len() >= decision.config().consumer.max_size;
+        if is_full || (added > 0 && !self.fits(decision.group_id, added)) {
             let message = format!(
                 "The consumer group has reached its maximum capacity of {} members.",
                 self.members.len()
@@ -243,17 +243,17 @@ impl Consumer {
         });
         let known = known.map(|known| known.id.clone());
         if known.as_ref() != Some(member_id) {
-            turn.note(format_args!("member {} joined", Quoted(member_id)));
+            decision.note(format_args!("member {} joined", Quoted(member_id)));
         }
         let mut member = known.and_then(|id| self.take_member(&id)).unwrap_or_else(|| Member::new(member_id));
         member.metadata = metadata;
         if member.id == *member_id {
-            member.write_metadata(turn);
+            member.write_metadata(decision);
         } else {
-            member.delete(turn);
+            member.delete(decision);
             member.id = member_id.detached();
             (member.current.epoch, member.current.previous_epoch) = (0, 0);
-            member.write_all(turn);
+            member.write_all(decision);
         }
         self.index.count(&member, 1);
         self.members.insert(member.id.clone(), member);
@@ -265,22 +265,22 @@ impl Consumer {
     }
 
     /// Removes members, each with a reason for operators. Their partitions are free at once.
-    pub(super) fn remove_members(&mut self, turn: &mut Turn<'_>, reasons: &BTreeMap<Str, &str>) {
+    pub(super) fn remove_members(&mut self, decision: &mut Decision<'_>, reasons: &BTreeMap<Str, &str>) {
         let removed: Vec<_> = reasons.keys().filter_map(|member_id| self.take_member(member_id)).collect();
         if removed.is_empty() {
             return;
         }
-        self.patterns.follow(turn, &self.index.patterns);
+        self.patterns.follow(decision, &self.index.patterns);
         // the epoch comes first, since a failover may keep only the first records of a timeout
-        self.next_epoch(turn);
+        self.next_epoch(decision);
         for member in removed {
-            turn.note(format_args!("member {} {}", Quoted(&member.id), reasons[&member.id]));
-            member.delete(turn);
+            decision.note(format_args!("member {} {}", Quoted(&member.id), reasons[&member.id]));
+            member.delete(decision);
         }
         if self.members.is_empty() {
             // no heartbeat would compute the empty assignment (KAFKA-20442)
             (self.assignment_epoch, self.assigned_at) = (self.epoch, 0);
-            self.write_assignment_epoch(turn);
+            self.write_assignment_epoch(decision);
         }
     }
 }

@@ -14,9 +14,9 @@ use milena_wire::messages::heartbeat_request::HeartbeatRequest;
 use super::member::{Member, State, normalized};
 use super::{Consumer, embedded};
 use crate::classic::{CONSUMER, Classic};
+use crate::decision::Decision;
 use crate::group::Group;
 use crate::offsets::group_tombstone;
-use crate::turn::Turn;
 use crate::typed::{Membership, Typed};
 
 const MALFORMED: &str = "the embedded consumer protocol is malformed";
@@ -25,7 +25,7 @@ impl Group {
     /// Makes a classic group a consumer group. An error has the reason, and changes nothing.
     pub(super) fn upgrade(
         &mut self,
-        turn: &mut Turn<'_>,
+        decision: &mut Decision<'_>,
         config: &ConsumerGroupConfig,
     ) -> Result<(), &'static str> {
         if !config.allows_upgrade {
@@ -34,19 +34,19 @@ impl Group {
         if !self.classic.is_consumer() {
             return Err("the group does not use the consumer embedded protocol");
         }
-        let mut group = Consumer::from_classic(turn, &self.classic)?;
-        group.activate(turn);
-        if group.members.len() > config.max_size || !group.fits(turn.group_id, 0) {
+        let mut group = Consumer::from_classic(decision, &self.classic)?;
+        group.activate(decision);
+        if group.members.len() > config.max_size || !group.fits(decision.group_id, 0) {
             return Err("the group size exceeds the consumer group maximum size");
         }
         sometimes!("a classic group with members became a consumer group");
-        turn.note(format_args!("is a consumer group now, with {} classic members", group.members.len()));
-        std::mem::take(&mut self.classic).hand_over(turn);
-        turn.write(group_tombstone(turn));
+        decision.note(format_args!("is a consumer group now, with {} classic members", group.members.len()));
+        std::mem::take(&mut self.classic).hand_over(decision);
+        decision.write(group_tombstone(decision));
         // the classic assignment may be out of date or incomplete
-        group.next_epoch(turn);
-        group.members.values().for_each(|member| member.write_all(turn));
-        group.write_assignment_epoch(turn);
+        group.next_epoch(decision);
+        group.members.values().for_each(|member| member.write_all(decision));
+        group.write_assignment_epoch(decision);
         self.typed = Some(Box::new(Typed::Consumer(group)));
         Ok(())
     }
@@ -55,34 +55,34 @@ impl Group {
     /// are then in one generation and all partitions have owners, so the one record of a classic group loses nothing.
     pub(crate) fn heartbeat(
         &mut self,
-        turn: &mut Turn<'_>,
+        decision: &mut Decision<'_>,
         request: &HeartbeatRequest,
     ) -> Result<(), ErrorCode> {
-        let Some(group) = self.consumer() else { return self.classic.heartbeat(turn, request) };
-        group.classic_heartbeat(turn, request)?;
-        let Some(value) = group.to_classic(turn) else { return Ok(()) };
+        let Some(group) = self.consumer() else { return self.classic.heartbeat(decision, request) };
+        group.classic_heartbeat(decision, request)?;
+        let Some(value) = group.to_classic(decision) else { return Ok(()) };
         sometimes!("a consumer group with members became a classic group");
         if let Some(typed) = self.typed.take() {
-            typed.delete(turn);
+            typed.delete(decision);
         }
-        self.classic = Classic::take_over(turn, &value);
+        self.classic = Classic::take_over(decision, &value);
         self.is_downgrading = true;
-        turn.write(GroupRecord::GroupMetadata(GroupMetadataKey { group: self.id.clone() }, Some(value)));
+        decision.write(GroupRecord::GroupMetadata(GroupMetadataKey { group: self.id.clone() }, Some(value)));
         Err(ErrorCode::RebalanceInProgress)
     }
 }
 
 impl Consumer {
-    fn from_classic(turn: &Turn<'_>, classic: &Classic) -> Result<Consumer, &'static str> {
+    fn from_classic(decision: &Decision<'_>, classic: &Classic) -> Result<Consumer, &'static str> {
         let epoch = classic.generation.max(1);
         let (mut members, mut taken) = (Vec::new(), BTreeSet::new());
         // members in their first rebalance own nothing, and join again
         for (member_id, old) in
             classic.members().iter().filter(|(_, old)| !old.is_new || !old.assignment.is_empty())
         {
-            let (metadata, owned) = embedded::subscription(turn.cluster, old).ok_or(MALFORMED)?;
+            let (metadata, owned) = embedded::subscription(decision.cluster, old).ok_or(MALFORMED)?;
             let (target, has_own_data) =
-                embedded::read_assignment(turn.cluster, &old.assignment).ok_or(MALFORMED)?;
+                embedded::read_assignment(decision.cluster, &old.assignment).ok_or(MALFORMED)?;
             if has_own_data || !target.iter().all(|partition| taken.insert(*partition)) {
                 return Err("an unsupported custom assignor is in use");
             }
@@ -104,10 +104,10 @@ impl Consumer {
     }
 
     /// The record of the group as a classic one, if it should become one now.
-    fn to_classic(&self, turn: &Turn<'_>) -> Option<GroupMetadataValue> {
+    fn to_classic(&self, decision: &Decision<'_>) -> Option<GroupMetadataValue> {
         let is_due = self.index.classic_members == self.members.len()
-            && self.members.len() <= turn.settings.max_size
-            && turn.config().consumer.allows_downgrade
+            && self.members.len() <= decision.settings.max_size
+            && decision.config().consumer.allows_downgrade
             && self.is_stable();
         let leader = self.members.values().next().filter(|_| is_due)?;
         let protocol = &leader.protocols().iter().find(|protocol| self.is_common(&protocol.name))?.name;
@@ -121,7 +121,7 @@ impl Consumer {
                 rebalance_timeout: metadata.rebalance_timeout_ms,
                 session_timeout: metadata.classic_member_metadata.as_ref()?.session_timeout_ms,
                 subscription: member.protocols().iter().find(|own| own.name == *protocol)?.metadata.clone(),
-                assignment: embedded::assignment(turn.cluster, member),
+                assignment: embedded::assignment(decision.cluster, member),
                 ..MemberMetadata::default()
             })
         });
@@ -130,7 +130,7 @@ impl Consumer {
             generation: self.epoch,
             protocol: Some(protocol.clone()),
             leader: Some(leader.id.clone()),
-            current_state_timestamp: turn.now.wall.get(),
+            current_state_timestamp: decision.now.wall.get(),
             members: members.collect::<Option<_>>()?,
             ..GroupMetadataValue::default()
         })

@@ -29,8 +29,8 @@ use milena_wire::group_record::GroupRecord;
 use milena_wire::messages::offset_commit_request::OffsetCommitRequest;
 
 use crate::classic::{NEVER, Subscriptions, millis};
+use crate::decision::Decision;
 use crate::flat_map::FlatMap;
-use crate::turn::Turn;
 use crate::typed::{CommitKind, GroupType, Membership};
 use member::{Member, State};
 use pattern::Patterns;
@@ -191,10 +191,10 @@ impl Membership for Consumer {
         self.take_record(record);
     }
 
-    fn activate(&mut self, turn: &mut Turn<'_>) {
+    fn activate(&mut self, decision: &mut Decision<'_>) {
         // a compacted log shows states that never existed, so the index is built at its end
         self.index = Index::of(&self.members);
-        let (now, session) = (turn.time(), turn.config().consumer.session_timeout);
+        let (now, session) = (decision.time(), decision.config().consumer.session_timeout);
         for member_id in self.members.keys().cloned().collect::<Vec<_>>() {
             self.renew(&member_id, now, session, |member| member.revocation_deadline(now));
         }
@@ -208,8 +208,8 @@ impl Membership for Consumer {
         self.next_check.min(self.patterns.next_slice())
     }
 
-    fn expire(&mut self, turn: &mut Turn<'_>) {
-        let now = turn.time();
+    fn expire(&mut self, decision: &mut Decision<'_>) {
+        let now = decision.time();
         if self.next_check <= now {
             let reason = |member: &Member| match member.session_until <= now {
                 true => "sent no heartbeat in time",
@@ -217,12 +217,12 @@ impl Membership for Consumer {
             };
             let failed = self.members.values().filter(|member| member.deadline() <= now);
             let failed = failed.map(|member| (member.id.clone(), reason(member))).collect();
-            self.remove_members(turn, &failed);
+            self.remove_members(decision, &failed);
             let earliest = self.members.values().map(|member| member.deadline()).min();
             self.next_check = earliest.unwrap_or(NEVER).max(now.after(CHECK_INTERVAL_MIN));
         }
-        if self.patterns.next_slice() <= now && self.patterns.resolve(turn) {
-            self.next_epoch(turn);
+        if self.patterns.next_slice() <= now && self.patterns.resolve(decision) {
+            self.next_epoch(decision);
         }
     }
 

@@ -11,8 +11,8 @@ use regex::bytes::{Regex, RegexBuilder};
 use super::{Counts, record};
 use crate::Cluster;
 use crate::classic::NEVER;
+use crate::decision::Decision;
 use crate::text::Quoted;
-use crate::turn::Turn;
 
 /// The longest pattern.
 const PATTERN_BYTES_MAX: usize = 16 * 1024;
@@ -135,9 +135,9 @@ impl Patterns {
     }
 
     /// Deletes the patterns that are not `used` any more, and queues the new ones.
-    pub(super) fn follow(&mut self, turn: &mut Turn<'_>, used: &Counts<Str>) {
+    pub(super) fn follow(&mut self, decision: &mut Decision<'_>, used: &Counts<Str>) {
         for (pattern, _) in self.resolved.extract_if(.., |pattern, _| !used.contains_key(pattern)) {
-            record::write_pattern(turn, &pattern, None);
+            record::write_pattern(decision, &pattern, None);
         }
         if self.queue.front().is_some_and(|first| !used.contains_key(first)) {
             self.scan = None;
@@ -148,12 +148,12 @@ impl Patterns {
     }
 
     /// Does one slice of matching. Returns whether the topics of a pattern have changed.
-    pub(super) fn resolve(&mut self, turn: &mut Turn<'_>) -> bool {
-        self.paused_until.take_if(|until| *until <= turn.time());
+    pub(super) fn resolve(&mut self, decision: &mut Decision<'_>) -> bool {
+        self.paused_until.take_if(|until| *until <= decision.time());
         if self.paused_until.is_some() || (self.queue.is_empty() && self.resolved.is_empty()) {
             return false;
         }
-        let topics = Some(fingerprint(turn.cluster));
+        let topics = Some(fingerprint(decision.cluster));
         if self.resolved.is_empty() && self.scan.is_none() {
             self.queued_for = topics;
         }
@@ -168,20 +168,20 @@ impl Patterns {
                 // the topics may change back before the queue is empty
                 self.queued_for = None;
             }
-            let Some(found) = self.scan(turn, &pattern, &mut work) else { break };
+            let Some(found) = self.scan(decision, &pattern, &mut work) else { break };
             self.queue.pop_front();
             if self.resolved.get(&pattern) != Some(&found) {
-                record::write_pattern(turn, &pattern, Some(found.clone()));
+                record::write_pattern(decision, &pattern, Some(found.clone()));
                 self.resolved.insert(pattern, found);
                 is_changed = true;
             }
         }
-        self.paused_until = Some(turn.time().after(SLICE_INTERVAL));
+        self.paused_until = Some(decision.time().after(SLICE_INTERVAL));
         is_changed
     }
 
     /// Goes on with a pattern. Returns its topics, unless the slice ends first.
-    fn scan(&mut self, turn: &mut Turn<'_>, pattern: &Str, work: &mut usize) -> Option<Vec<Str>> {
+    fn scan(&mut self, decision: &mut Decision<'_>, pattern: &Str, work: &mut usize) -> Option<Vec<Str>> {
         let begin = || {
             let compiled = compile(pattern);
             *work += COMPILING_WORK
@@ -194,11 +194,11 @@ impl Patterns {
             Ok(scan) => scan,
             // a Kafka broker has accepted it
             Err(problem) => {
-                turn.warn(format_args!("the pattern {} finds no new topics: {problem}", Quoted(pattern)));
+                decision.warn(format_args!("the pattern {} finds no new topics: {problem}", Quoted(pattern)));
                 return Some(self.resolved.get(pattern).cloned().unwrap_or_default());
             }
         };
-        for topic in turn.cluster.topics().skip_while(|topic| topic.name < next.as_str()) {
+        for topic in decision.cluster.topics().skip_while(|topic| topic.name < next.as_str()) {
             if *work >= SLICE_WORK_MAX {
                 self.scan = Some(Scan { compiled, next: topic.name.to_owned(), found });
                 return None;

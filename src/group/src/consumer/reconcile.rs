@@ -8,7 +8,7 @@ use milena_wire::Str;
 use super::member::{AWAY, Current, Member, State};
 use super::{Consumer, Partition, count};
 use crate::classic::NEVER;
-use crate::turn::Turn;
+use crate::decision::Decision;
 
 /// What a member says in a request.
 pub(super) struct Report {
@@ -26,7 +26,12 @@ impl Report {
 
 impl Consumer {
     /// Takes the next step of a member. Returns whether its assigned partitions have changed.
-    pub(super) fn reconcile(&mut self, turn: &mut Turn<'_>, member_id: &Str, report: &Report) -> bool {
+    pub(super) fn reconcile(
+        &mut self,
+        decision: &mut Decision<'_>,
+        member_id: &Str,
+        report: &Report,
+    ) -> bool {
         let member = &self.members[member_id];
         let current = &member.current;
         if (current.state == State::Stable && current.epoch == self.epoch)
@@ -34,22 +39,22 @@ impl Consumer {
         {
             return false;
         }
-        let next = self.next_step(current, &self.wanted(turn, member), report);
+        let next = self.next_step(current, &self.wanted(decision, member), report);
         if next == *current {
             return false;
         }
         let is_changed = !next.assigned.keys().eq(current.assigned.keys());
-        self.set_current(turn, member_id, Current { previous_epoch: report.epoch, ..next });
+        self.set_current(decision, member_id, Current { previous_epoch: report.epoch, ..next });
         is_changed
     }
 
     /// The target of a member, without the topics from which it has unsubscribed since the target was computed.
-    fn wanted(&self, turn: &Turn<'_>, member: &Member) -> BTreeSet<Partition> {
+    fn wanted(&self, decision: &Decision<'_>, member: &Member) -> BTreeSet<Partition> {
         if self.assignment_epoch == self.epoch {
             return member.target.clone();
         }
         let topics: BTreeSet<_> =
-            self.topics_of(member).filter_map(|name| Some(turn.cluster.topic(name)?.id)).collect();
+            self.topics_of(member).filter_map(|name| Some(decision.cluster.topic(name)?.id)).collect();
         member.target.iter().filter(|(topic, _)| topics.contains(topic)).copied().collect()
     }
 
@@ -76,7 +81,7 @@ impl Consumer {
     }
 
     /// Changes what a member owns.
-    pub(super) fn set_current(&mut self, turn: &mut Turn<'_>, member_id: &Str, next: Current) {
+    pub(super) fn set_current(&mut self, decision: &mut Decision<'_>, member_id: &Str, next: Current) {
         let Some(member) = self.members.get_mut(member_id) else { return };
         expensive!(
             next.epoch >= member.current.epoch || next.epoch == AWAY,
@@ -86,6 +91,6 @@ impl Consumer {
         count(&mut self.index.owned, next.owned(), 1);
         member.current = next;
         member.action_until = NEVER;
-        member.write_current(turn);
+        member.write_current(decision);
     }
 }

@@ -24,7 +24,7 @@ use milena_wire::messages::consumer_group_target_assignment_metadata_value::Cons
 
 use super::member::{Current, Member, Metadata, State, normalized};
 use super::{Consumer, Partition};
-use crate::turn::Turn;
+use crate::decision::Decision;
 
 /// Partitions as messages list them.
 pub(super) fn by_topic(
@@ -76,28 +76,28 @@ impl Member {
         ]
     }
 
-    pub(super) fn delete(&self, turn: &mut Turn<'_>) {
-        self.tombstones(turn.group_id).into_iter().for_each(|tombstone| turn.write(tombstone));
+    pub(super) fn delete(&self, decision: &mut Decision<'_>) {
+        self.tombstones(decision.group_id).into_iter().for_each(|tombstone| decision.write(tombstone));
     }
 
-    pub(super) fn write_all(&self, turn: &mut Turn<'_>) {
-        self.write_metadata(turn);
-        self.write_target(turn);
-        self.write_current(turn);
+    pub(super) fn write_all(&self, decision: &mut Decision<'_>) {
+        self.write_metadata(decision);
+        self.write_target(decision);
+        self.write_current(decision);
     }
 
-    pub(super) fn write_metadata(&self, turn: &mut Turn<'_>) {
-        turn.write(self.metadata_record(turn.group_id, Some(self.metadata.clone())));
+    pub(super) fn write_metadata(&self, decision: &mut Decision<'_>) {
+        decision.write(self.metadata_record(decision.group_id, Some(self.metadata.clone())));
     }
 
-    pub(super) fn write_target(&self, turn: &mut Turn<'_>) {
+    pub(super) fn write_target(&self, decision: &mut Decision<'_>) {
         let topic = |(topic_id, partitions)| TopicPartition { topic_id, partitions, ..Default::default() };
         let topic_partitions = by_topic(self.target.iter().copied()).map(topic).collect();
         let value = ConsumerGroupTargetAssignmentMemberValue { topic_partitions, ..Default::default() };
-        turn.write(self.target_record(turn.group_id, Some(value)));
+        decision.write(self.target_record(decision.group_id, Some(value)));
     }
 
-    pub(super) fn write_current(&self, turn: &mut Turn<'_>) {
+    pub(super) fn write_current(&self, decision: &mut Decision<'_>) {
         let topics = |epochs: &BTreeMap<Partition, i32>| {
             let topics = by_topic(epochs.keys().copied()).map(|(topic_id, partitions)| {
                 let assignment_epochs =
@@ -114,7 +114,7 @@ impl Member {
             partitions_pending_revocation: topics(&self.current.revoking),
             ..Default::default()
         };
-        turn.write(self.current_record(turn.group_id, Some(value)));
+        decision.write(self.current_record(decision.group_id, Some(value)));
     }
 }
 
@@ -153,37 +153,37 @@ fn pattern_record(
 }
 
 /// Writes the topics of a pattern, or deletes it.
-pub(super) fn write_pattern(turn: &mut Turn<'_>, pattern: &Str, topics: Option<Vec<Str>>) {
+pub(super) fn write_pattern(decision: &mut Decision<'_>, pattern: &Str, topics: Option<Vec<Str>>) {
     // Kafka's version is the offset of the last record
-    let (version, timestamp) = (turn.cluster.version() - 1, turn.now.wall.get());
+    let (version, timestamp) = (decision.cluster.version() - 1, decision.now.wall.get());
     let value = topics.map(|topics| ConsumerGroupRegularExpressionValue {
         topics,
         version,
         timestamp,
         ..Default::default()
     });
-    turn.write(pattern_record(turn.group_id, pattern, value));
+    decision.write(pattern_record(decision.group_id, pattern, value));
 }
 
 impl Consumer {
-    pub(super) fn write_epoch(&self, turn: &mut Turn<'_>) {
-        let key = ConsumerGroupMetadataKey { group_id: turn.group_id.clone() };
+    pub(super) fn write_epoch(&self, decision: &mut Decision<'_>) {
+        let key = ConsumerGroupMetadataKey { group_id: decision.group_id.clone() };
         let value = ConsumerGroupMetadataValue {
             epoch: self.epoch,
             metadata_hash: self.metadata_hash,
             ..Default::default()
         };
-        turn.write(GroupRecord::ConsumerGroupMetadata(key, Some(value)));
+        decision.write(GroupRecord::ConsumerGroupMetadata(key, Some(value)));
     }
 
-    pub(super) fn write_assignment_epoch(&self, turn: &mut Turn<'_>) {
-        let key = ConsumerGroupTargetAssignmentMetadataKey { group_id: turn.group_id.clone() };
+    pub(super) fn write_assignment_epoch(&self, decision: &mut Decision<'_>) {
+        let key = ConsumerGroupTargetAssignmentMetadataKey { group_id: decision.group_id.clone() };
         let value = ConsumerGroupTargetAssignmentMetadataValue {
             assignment_epoch: self.assignment_epoch,
             assignment_timestamp: self.assigned_at,
             ..Default::default()
         };
-        turn.write(GroupRecord::ConsumerGroupTargetAssignmentMetadata(key, Some(value)));
+        decision.write(GroupRecord::ConsumerGroupTargetAssignmentMetadata(key, Some(value)));
     }
 
     pub(super) fn all_tombstones(&self, id: &Str) -> Vec<GroupRecord> {

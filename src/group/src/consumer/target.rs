@@ -10,7 +10,7 @@ use milena_wire::Str;
 use super::assignors::{Subscriber, Topic, assign, is_complete};
 use super::{Consumer, Member};
 use crate::cluster::metadata_hash;
-use crate::turn::Turn;
+use crate::decision::Decision;
 
 /// A group that does not change itself looks at new metadata at most this often.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(250);
@@ -20,37 +20,37 @@ impl Consumer {
     /// due.
     pub(super) fn update_target(
         &mut self,
-        turn: &mut Turn<'_>,
+        decision: &mut Decision<'_>,
         config: &ConsumerGroupConfig,
         mut is_changed: bool,
     ) {
-        let (version, now) = (turn.cluster.version(), turn.time());
-        let age = u64::try_from(turn.now.wall.get().saturating_sub(self.assigned_at));
+        let (version, now) = (decision.cluster.version(), decision.time());
+        let age = u64::try_from(decision.now.wall.get().saturating_sub(self.assigned_at));
         // a time in the future is from the clock of another broker
         let may_assign = !age.is_ok_and(|age| Duration::from_millis(age) < config.assignment_interval);
         let is_stale =
             self.refreshed.is_none_or(|(seen, at)| seen != version && at.after(REFRESH_INTERVAL) <= now);
         if is_changed || is_stale || (may_assign && self.assignment_epoch < self.epoch) {
             self.refreshed = Some((version, now));
-            self.patterns.follow(turn, &self.index.patterns);
-            is_changed |= self.patterns.resolve(turn);
-            if is_changed || self.hash(turn) != self.metadata_hash {
-                self.next_epoch(turn);
+            self.patterns.follow(decision, &self.index.patterns);
+            is_changed |= self.patterns.resolve(decision);
+            if is_changed || self.hash(decision) != self.metadata_hash {
+                self.next_epoch(decision);
             }
         }
         if may_assign && self.assignment_epoch < self.epoch {
-            self.compute_target(turn, self.assignor(config));
+            self.compute_target(decision, self.assignor(config));
         }
     }
 
-    fn hash(&self, turn: &Turn<'_>) -> i64 {
-        metadata_hash(turn.cluster, self.subscribed_topics().into_iter())
+    fn hash(&self, decision: &Decision<'_>) -> i64 {
+        metadata_hash(decision.cluster, self.subscribed_topics().into_iter())
     }
 
-    pub(super) fn next_epoch(&mut self, turn: &mut Turn<'_>) {
+    pub(super) fn next_epoch(&mut self, decision: &mut Decision<'_>) {
         self.epoch = self.epoch.saturating_add(1);
-        self.metadata_hash = self.hash(turn);
-        self.write_epoch(turn);
+        self.metadata_hash = self.hash(decision);
+        self.write_epoch(decision);
     }
 
     /// The assignor that most members ask for; of several, the first in the broker's list.
@@ -66,7 +66,7 @@ impl Consumer {
         member.metadata.subscribed_topic_names.iter().chain(matched.into_iter().flatten())
     }
 
-    fn compute_target(&mut self, turn: &mut Turn<'_>, assignor: Assignor) {
+    fn compute_target(&mut self, decision: &mut Decision<'_>, assignor: Assignor) {
         let mut members: Vec<&Member> = self.members.values().map(|member| &**member).collect();
         // static members keep their places, and so their ranges, when their member ids change
         members.sort_by_key(|member| (member.metadata.instance_id.is_none(), &member.metadata.instance_id));
@@ -76,7 +76,7 @@ impl Consumer {
         }
         let topics = by_name.into_iter().filter_map(|(name, mut subscribers)| {
             subscribers.dedup();
-            turn.cluster.topic(name).map(|topic| Topic {
+            decision.cluster.topic(name).map(|topic| Topic {
                 id: topic.id,
                 partitions: topic.partitions,
                 subscribers,
@@ -86,17 +86,17 @@ impl Consumer {
         let subscribers = members
             .iter()
             .map(|member| Subscriber { rack: member.metadata.rack_id.as_deref(), previous: &member.target });
-        let targets = assign(assignor, turn.cluster, &topics, &subscribers.collect::<Vec<_>>());
+        let targets = assign(assignor, decision.cluster, &topics, &subscribers.collect::<Vec<_>>());
         expensive!(is_complete(&topics, &targets), "G2: each partition is in the target of one subscriber");
         let member_ids: Vec<Str> = members.iter().map(|member| member.id.clone()).collect();
         for (member_id, target) in member_ids.iter().zip(targets) {
             if let Some(member) = self.members.get_mut(member_id).filter(|member| member.target != target) {
                 member.target = target;
-                member.write_target(turn);
+                member.write_target(decision);
             }
         }
-        (self.assignment_epoch, self.assigned_at) = (self.epoch, turn.now.wall.get());
-        self.write_assignment_epoch(turn);
-        turn.note(format_args!("epoch {} has {} members", self.epoch, self.members.len()));
+        (self.assignment_epoch, self.assigned_at) = (self.epoch, decision.now.wall.get());
+        self.write_assignment_epoch(decision);
+        decision.note(format_args!("epoch {} has {} members", self.epoch, self.members.len()));
     }
 }

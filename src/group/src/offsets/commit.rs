@@ -10,8 +10,8 @@ use milena_wire::messages::offset_commit_response::{
 use milena_wire::messages::offset_commit_value::OffsetCommitValue;
 
 use crate::classic::Phase;
+use crate::decision::Decision;
 use crate::group::Group;
-use crate::turn::Turn;
 use crate::typed::CommitKind;
 
 /// The first version in which clients know `GROUP_ID_NOT_FOUND`.
@@ -30,7 +30,7 @@ impl Group {
     /// Checks whether the client may commit offsets. A commit of a member counts as a heartbeat.
     pub(crate) fn check_commit(
         &mut self,
-        turn: &Turn<'_>,
+        decision: &Decision<'_>,
         request: &OffsetCommitRequest,
         version: i16,
     ) -> Result<(), ErrorCode> {
@@ -53,19 +53,19 @@ impl Group {
         if let Phase::Completing { .. } = group.phase {
             return Err(ErrorCode::RebalanceInProgress);
         }
-        group.renew_session(&request.member_id, turn.time());
+        group.renew_session(&request.member_id, decision.time());
         Ok(())
     }
 }
 
 /// The records and the answer of a commit that was checked.
-pub(crate) fn commit(turn: &mut Turn<'_>, request: &OffsetCommitRequest) -> OffsetCommitResponse {
-    let now = turn.now.wall.get();
+pub(crate) fn commit(decision: &mut Decision<'_>, request: &OffsetCommitRequest) -> OffsetCommitResponse {
+    let now = decision.now.wall.get();
     let expires_at = match request.retention_time_ms {
         -1 => -1,
         retention => now.saturating_add(retention),
     };
-    let metadata_max = turn.settings.offset_metadata_max_bytes;
+    let metadata_max = decision.settings.offset_metadata_max_bytes;
     answer(request, |topic, topic_id, partition| {
         let metadata = partition.committed_metadata.clone().unwrap_or_default();
         if is_too_long(&metadata, metadata_max) {
@@ -81,7 +81,7 @@ pub(crate) fn commit(turn: &mut Turn<'_>, request: &OffsetCommitRequest) -> Offs
             ..OffsetCommitValue::default()
         };
         let key = super::key(&request.group_id, topic, partition.partition_index);
-        turn.write(GroupRecord::OffsetCommit(key, Some(value)));
+        decision.write(GroupRecord::OffsetCommit(key, Some(value)));
         None
     })
 }

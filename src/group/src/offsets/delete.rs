@@ -11,15 +11,15 @@ use milena_wire::messages::offset_delete_response::{
 
 use super::{Committed, Offsets, tombstone};
 use crate::classic::Subscriptions;
+use crate::decision::Decision;
 use crate::flat_map::FlatMap;
 use crate::group::Group;
-use crate::turn::Turn;
 
 impl Group {
     /// Deletes offsets of topics that the group does not consume.
     pub(crate) fn delete_offsets(
         &self,
-        turn: &mut Turn<'_>,
+        decision: &mut Decision<'_>,
         request: &OffsetDeleteRequest,
     ) -> Result<OffsetDeleteResponse, ErrorCode> {
         let subscriptions = self.deletable_offsets()?;
@@ -28,7 +28,7 @@ impl Group {
             let partitions = topic.partitions.iter().map(|partition| {
                 let index = partition.partition_index;
                 if !is_subscribed && self.offsets.contains(&topic.name, index) {
-                    turn.write(tombstone(turn.group_id, &topic.name, index));
+                    decision.write(tombstone(decision.group_id, &topic.name, index));
                 }
                 let error_code = if is_subscribed { ErrorCode::GroupSubscribedToTopic as i16 } else { 0 };
                 let partition_index = index;
@@ -57,18 +57,18 @@ impl Offsets {
     }
 
     /// Deletes all offsets, also those of open transactions.
-    pub(crate) fn delete_all(&self, turn: &mut Turn<'_>) {
+    pub(crate) fn delete_all(&self, decision: &mut Decision<'_>) {
         for (topic, partitions) in self.by_topic.iter() {
             for partition in partitions.keys() {
-                turn.write(tombstone(turn.group_id, topic, *partition));
+                decision.write(tombstone(decision.group_id, topic, *partition));
             }
         }
-        self.delete_pending(turn, |_, _| true);
+        self.delete_pending(decision, |_, _| true);
     }
 
     /// Deletes the offsets of topics that do not exist any more. A topic that was created again has another
     /// id.
-    pub(crate) fn delete_topics(&self, turn: &mut Turn<'_>, topics: &BTreeMap<Str, TopicId>) {
+    pub(crate) fn delete_topics(&self, decision: &mut Decision<'_>, topics: &BTreeMap<Str, TopicId>) {
         let is_deleted = |topic: &Str, committed: &Committed| {
             let deleted = topics.get(topic);
             deleted.is_some_and(|deleted| [*deleted, TopicId::default()].contains(&committed.topic_id))
@@ -76,20 +76,20 @@ impl Offsets {
         for topic in topics.keys() {
             for (partition, committed) in self.by_topic.get(topic).into_iter().flat_map(FlatMap::iter) {
                 if is_deleted(topic, committed) {
-                    turn.write(tombstone(turn.group_id, topic, *partition));
+                    decision.write(tombstone(decision.group_id, topic, *partition));
                 }
             }
         }
-        self.delete_pending(turn, is_deleted);
+        self.delete_pending(decision, is_deleted);
     }
 
     /// Deletes offsets that exist only in open transactions.
-    fn delete_pending(&self, turn: &mut Turn<'_>, is_deleted: impl Fn(&Str, &Committed) -> bool) {
+    fn delete_pending(&self, decision: &mut Decision<'_>, is_deleted: impl Fn(&Str, &Committed) -> bool) {
         let mut last = None;
         for ((topic, partition, _), committed) in &self.pending {
             let is_repeated = last.replace((topic, partition)) == Some((topic, partition));
             if !is_repeated && self.get(topic, *partition).is_none() && is_deleted(topic, committed) {
-                turn.write(tombstone(turn.group_id, topic, *partition));
+                decision.write(tombstone(decision.group_id, topic, *partition));
             }
         }
     }

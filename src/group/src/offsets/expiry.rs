@@ -9,25 +9,25 @@ use milena_wire::messages::group_metadata_key::GroupMetadataKey;
 
 use super::{Committed, tombstone};
 use crate::classic::Phase;
+use crate::decision::Decision;
 use crate::group::Group;
 use crate::groups::EXPIRED_RECORDS_MAX;
-use crate::turn::Turn;
 
 impl Group {
     /// Deletes expired offsets, and the group if nothing of it is left.
-    pub(crate) fn delete_expired(&self, turn: &mut Turn<'_>) {
-        if self.is_share() || self.delete_expired_offsets(turn) || self.classic.has_pending_members() {
+    pub(crate) fn delete_expired(&self, decision: &mut Decision<'_>) {
+        if self.is_share() || self.delete_expired_offsets(decision) || self.classic.has_pending_members() {
             return;
         }
         match &self.typed {
-            Some(typed) if !typed.has_members() => typed.delete(turn),
-            None if self.classic.is_empty() => turn.write(group_tombstone(turn)),
+            Some(typed) if !typed.has_members() => typed.delete(decision),
+            None if self.classic.is_empty() => decision.write(group_tombstone(decision)),
             _ => {}
         }
     }
 
     /// Returns whether offsets are left.
-    fn delete_expired_offsets(&self, turn: &mut Turn<'_>) -> bool {
+    fn delete_expired_offsets(&self, decision: &mut Decision<'_>) -> bool {
         let group = &self.classic;
         let may_expire = match group.phase {
             Phase::Empty => true,
@@ -42,8 +42,8 @@ impl Group {
         let is_former_group =
             group.is_empty() && group.protocol_type.is_some() && group.since != Timestamp::NONE;
         let unused_since = |committed: &Committed| if is_former_group { group.since } else { committed.at };
-        let retention = turn.settings.offsets_retention;
-        let now = turn.now.wall;
+        let retention = decision.settings.offsets_retention;
+        let now = decision.now.wall;
         let subscriptions =
             self.typed.as_ref().map_or_else(|| group.subscriptions(), |typed| typed.subscriptions());
         let mut has_offsets = !self.offsets.pending.is_empty();
@@ -54,9 +54,9 @@ impl Group {
                     Some(expires_at) => expires_at <= now,
                     None => is_over(unused_since(committed), retention, now),
                 };
-                let is_full = turn.outcome.records.len() >= EXPIRED_RECORDS_MAX;
+                let is_full = decision.outcome.records.len() >= EXPIRED_RECORDS_MAX;
                 if is_expired && !is_subscribed && !is_full && !self.offsets.is_unstable(topic, *partition) {
-                    turn.write(tombstone(turn.group_id, topic, *partition));
+                    decision.write(tombstone(decision.group_id, topic, *partition));
                 } else {
                     has_offsets = true;
                 }
@@ -67,8 +67,8 @@ impl Group {
 }
 
 /// The record that deletes a group.
-pub(crate) fn group_tombstone(turn: &Turn<'_>) -> GroupRecord {
-    let key = GroupMetadataKey { group: turn.group_id.clone() };
+pub(crate) fn group_tombstone(decision: &Decision<'_>) -> GroupRecord {
+    let key = GroupMetadataKey { group: decision.group_id.clone() };
     GroupRecord::GroupMetadata(key, None)
 }
 

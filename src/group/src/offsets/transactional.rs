@@ -5,8 +5,8 @@ use milena_wire::messages::offset_commit_request::OffsetCommitRequest;
 use milena_wire::messages::offset_commit_response::OffsetCommitResponse;
 
 use super::commit;
+use crate::decision::Decision;
 use crate::group::Group;
-use crate::turn::Turn;
 use crate::typed::CommitKind;
 use crate::{Record, Transaction};
 
@@ -48,13 +48,13 @@ impl Group {
 
 /// The records and the answer of a commit that was checked. The offsets take effect when the transaction commits.
 pub(crate) fn commit_in_transaction(
-    turn: &mut Turn<'_>,
+    decision: &mut Decision<'_>,
     transaction: Transaction,
     request: &OffsetCommitRequest,
 ) -> OffsetCommitResponse {
-    let earlier = turn.outcome.records.len();
-    let response = commit(turn, request);
-    for record in &mut turn.outcome.records[earlier..] {
+    let earlier = decision.outcome.records.len();
+    let response = commit(decision, request);
+    for record in &mut decision.outcome.records[earlier..] {
         if let Record::Plain(offset) = record {
             *record = Record::Transactional(transaction, offset.clone());
         }

@@ -23,8 +23,8 @@ use super::topology::Topology;
 use super::validate::validate;
 use super::{AWAY, JOIN, Refusal, Streams, assignor};
 use crate::classic::millis;
+use crate::decision::Decision;
 use crate::text::Quoted;
-use crate::turn::Turn;
 use crate::typed::{GroupType, Typed};
 use crate::{Caller, Groups, GroupsOutcome};
 
@@ -61,13 +61,15 @@ impl Groups {
             if joins {
                 self.create_for_member(group_id)?;
             }
-            let reply = self.with_group(group_id, now, outcome, |group, turn| {
+            let reply = self.with_group(group_id, now, outcome, |group, decision| {
                 if joins {
-                    group.convert_empty(turn, GroupType::Streams);
+                    group.convert_empty(decision, GroupType::Streams);
                 }
                 match group.typed.as_deref_mut() {
-                    Some(Typed::Streams(group)) if request.member_epoch < JOIN => group.leave(turn, request),
-                    Some(Typed::Streams(group)) => group.heartbeat(turn, caller, request, topology),
+                    Some(Typed::Streams(group)) if request.member_epoch < JOIN => {
+                        group.leave(decision, request)
+                    }
+                    Some(Typed::Streams(group)) => group.heartbeat(decision, caller, request, topology),
                     _ => Err(not_found(group_id, true)),
                 }
             });
@@ -84,43 +86,43 @@ impl Groups {
 impl Streams {
     fn heartbeat(
         &mut self,
-        turn: &mut Turn<'_>,
+        decision: &mut Decision<'_>,
         caller: &Caller,
         request: &StreamsGroupHeartbeatRequest,
         topology: Option<Topology>,
     ) -> Result<StreamsHeartbeatReply, Refusal> {
         let member_id = &request.member_id;
         let owned = owned_tasks(request);
-        self.refresh_layout(turn);
+        self.refresh_layout(decision);
         match topology {
-            Some(topology) => self.admit(turn, request, topology)?,
+            Some(topology) => self.admit(decision, request, topology)?,
             None => self.check_progress(request, owned.as_ref())?,
         }
-        let has_changed = self.update_member(turn, caller, request);
-        self.update_epoch(turn, has_changed);
-        self.update_target(turn);
-        let has_moved = self.reconcile(turn, request, owned.as_ref());
+        let has_changed = self.update_member(decision, caller, request);
+        self.update_epoch(decision, has_changed);
+        self.update_target(decision);
+        let has_moved = self.reconcile(decision, request, owned.as_ref());
         self.next_check = self.next_check.min(self.members[member_id].deadline());
-        self.take_shutdown(turn, request);
+        self.take_shutdown(decision, request);
         // members report their tasks after every error, which may be a lost reply with an assignment
-        let response = self.response(turn, request, has_moved || owned.is_some());
+        let response = self.response(decision, request, has_moved || owned.is_some());
         let missing_topics = self.layout.as_ref().map(|layout| layout.missing.clone()).unwrap_or_default();
         Ok(StreamsHeartbeatReply { response, missing_topics })
     }
 
     fn leave(
         &mut self,
-        turn: &mut Turn<'_>,
+        decision: &mut Decision<'_>,
         request: &StreamsGroupHeartbeatRequest,
     ) -> Result<StreamsHeartbeatReply, Refusal> {
         let assigned = self.sender(request)?.current.assigned.clone();
         let (member_id, member_epoch) = (request.member_id.clone(), request.member_epoch);
-        self.take_shutdown(turn, request);
+        self.take_shutdown(decision, request);
         if member_epoch == AWAY {
             let away = Current { epoch: AWAY, previous_epoch: AWAY, assigned, ..Current::default() };
-            self.write_current(turn, &member_id, &away);
+            self.write_current(decision, &member_id, &away);
         } else {
-            self.remove(turn, &member_id, "it has left");
+            self.remove(decision, &member_id, "it has left");
         }
         let status = Some(Vec::new());
         let response =
@@ -171,11 +173,11 @@ impl Streams {
     /// Prepares the group for a member that joins, unless it is refused.
     fn admit(
         &mut self,
-        turn: &mut Turn<'_>,
+        decision: &mut Decision<'_>,
         request: &StreamsGroupHeartbeatRequest,
         topology: Topology,
     ) -> Result<(), Refusal> {
-        let config = turn.config();
+        let config = decision.config();
         let is_known = self.members.contains_key(&request.member_id);
         let mut replaced = None;
         if let Some(instance) = &request.instance_id
@@ -191,7 +193,7 @@ impl Streams {
             return Err((ErrorCode::GroupMaxSizeReached, problem));
         }
         match &self.topology {
-            None => self.write_topology(turn, topology),
+            None => self.write_topology(decision, topology),
             // a member with an older topology is told so in each reply
             Some(known) if *known == topology || topology.epoch() < known.epoch() => {}
             Some(_) => {
@@ -200,16 +202,16 @@ impl Streams {
                 return Err((ErrorCode::InvalidRequest, problem.to_owned()));
             }
         }
-        self.refresh_layout(turn);
+        self.refresh_layout(decision);
         if self.members.is_empty() {
-            self.assign_at = turn.time().after(config.streams.initial_rebalance_delay);
+            self.assign_at = decision.time().after(config.streams.initial_rebalance_delay);
         }
         if let Some(replaced) = replaced {
             let Member { profile, current, target, .. } = self.members[&replaced].clone();
-            self.delete_member(turn, &replaced);
-            self.write_profile(turn, &request.member_id, profile);
-            self.write_target(turn, &request.member_id, &target);
-            self.write_current(turn, &request.member_id, &current);
+            self.delete_member(decision, &replaced);
+            self.write_profile(decision, &request.member_id, profile);
+            self.write_target(decision, &request.member_id, &target);
+            self.write_current(decision, &request.member_id, &current);
         }
         Ok(())
     }
@@ -217,7 +219,7 @@ impl Streams {
     /// Creates or updates the member. Returns whether that calls for a new assignment.
     fn update_member(
         &mut self,
-        turn: &mut Turn<'_>,
+        decision: &mut Decision<'_>,
         caller: &Caller,
         request: &StreamsGroupHeartbeatRequest,
     ) -> bool {
@@ -225,17 +227,17 @@ impl Streams {
         let profile = updated(known.cloned().unwrap_or_else(|| Member::default().profile), caller, request);
         let has_changed = known.is_none_or(|known| known.process_id != profile.process_id);
         if known.is_none() {
-            turn.note(format_args!(
+            decision.note(format_args!(
                 "member {} joins from {}",
                 Quoted(&request.member_id),
                 caller.client_host
             ));
         }
         if known != Some(&profile) {
-            self.write_profile(turn, &request.member_id, profile);
+            self.write_profile(decision, &request.member_id, profile);
         }
         let member = self.members.get_mut(&request.member_id).expect("it has a profile");
-        member.session_ends = turn.time().after(turn.config().streams.session_timeout);
+        member.session_ends = decision.time().after(decision.config().streams.session_timeout);
         if let Some(offsets) = &request.task_offsets {
             member.offsets = by_task(offsets);
         }
@@ -245,24 +247,25 @@ impl Streams {
         has_changed
     }
 
-    fn refresh_layout(&mut self, turn: &mut Turn<'_>) {
-        let is_current = self.layout.as_ref().is_some_and(|layout| layout.version == turn.cluster.version());
+    fn refresh_layout(&mut self, decision: &mut Decision<'_>) {
+        let is_current =
+            self.layout.as_ref().is_some_and(|layout| layout.version == decision.cluster.version());
         let Some(topology) = self.topology.as_ref().filter(|_| !is_current) else { return };
-        let layout = Layout::new(topology, turn.cluster);
+        let layout = Layout::new(topology, decision.cluster);
         if let Some(problem) = &layout.problem
             && self.layout.as_ref().is_none_or(|before| before.problem != layout.problem)
         {
-            turn.note(format_args!("not ready: {}", problem.status_detail));
+            decision.note(format_args!("not ready: {}", problem.status_detail));
         }
         self.layout = Some(layout);
     }
 
     /// Raises the group epoch if a member, a topic or a setting has changed.
-    fn update_epoch(&mut self, turn: &mut Turn<'_>, has_member_changed: bool) {
+    fn update_epoch(&mut self, decision: &mut Decision<'_>, has_member_changed: bool) {
         let (Some(topology), Some(layout)) = (&self.topology, &self.layout) else { return };
         let standbys = LastAssignmentConfig {
             key: Str::from("num.standby.replicas"),
-            value: Str::from(turn.config().streams.num_standby_replicas.to_string()),
+            value: Str::from(decision.config().streams.num_standby_replicas.to_string()),
             ..Default::default()
         };
         let metadata = StreamsGroupMetadataValue {
@@ -272,32 +275,32 @@ impl Streams {
             ..self.metadata.clone()
         };
         if has_member_changed || metadata != self.metadata {
-            self.raise_epoch(turn, metadata);
+            self.raise_epoch(decision, metadata);
         }
     }
 
-    fn update_target(&mut self, turn: &mut Turn<'_>) {
-        let is_due = self.target_epoch < self.metadata.epoch && self.assign_at <= turn.time();
+    fn update_target(&mut self, decision: &mut Decision<'_>) {
+        let is_due = self.target_epoch < self.metadata.epoch && self.assign_at <= decision.time();
         let Some(layout) = self.layout.as_ref().filter(|_| is_due) else { return };
-        let config = turn.config();
+        let config = decision.config();
         let members: Vec<&Member> = self.members.values().collect();
         let targets = assignor::assign(&members, &layout.tasks, config.streams.num_standby_replicas);
         let changed =
             self.members.iter().zip(targets).filter(|((_, member), target)| member.target != *target);
         let changed: Vec<(Str, Tasks)> = changed.map(|((id, _), target)| (id.clone(), target)).collect();
         for (member_id, target) in &changed {
-            self.write_target(turn, member_id, target);
+            self.write_target(decision, member_id, target);
         }
-        self.write_target_epoch(turn);
-        self.assign_at = turn.time().after(config.streams.assignment_interval);
+        self.write_target_epoch(decision);
+        self.assign_at = decision.time().after(config.streams.assignment_interval);
         let (epoch, changed, all) = (self.target_epoch, changed.len(), self.members.len());
-        turn.note(format_args!("epoch {epoch} changes the tasks of {changed} of {all} members"));
+        decision.note(format_args!("epoch {epoch} changes the tasks of {changed} of {all} members"));
     }
 
     /// Lets the member take its next step. Returns whether there was one.
     fn reconcile(
         &mut self,
-        turn: &mut Turn<'_>,
+        decision: &mut Decision<'_>,
         request: &StreamsGroupHeartbeatRequest,
         owned: Option<&Tasks>,
     ) -> bool {
@@ -318,26 +321,26 @@ impl Streams {
             return false;
         }
         next.previous_epoch = request.member_epoch;
-        self.write_current(turn, member_id, &next);
+        self.write_current(decision, member_id, &next);
         let member = self.members.get_mut(member_id).expect("it has an assignment");
-        member.revocation_ends = turn.time().after(millis(member.profile.rebalance_timeout_ms));
+        member.revocation_ends = decision.time().after(millis(member.profile.rebalance_timeout_ms));
         true
     }
 
-    fn take_shutdown(&mut self, turn: &mut Turn<'_>, request: &StreamsGroupHeartbeatRequest) {
+    fn take_shutdown(&mut self, decision: &mut Decision<'_>, request: &StreamsGroupHeartbeatRequest) {
         if request.shutdown_application && self.shutdown_by.is_none() {
-            turn.warn(format_args!("member {} asks all members to stop", Quoted(&request.member_id)));
+            decision.warn(format_args!("member {} asks all members to stop", Quoted(&request.member_id)));
             self.shutdown_by = Some(request.member_id.detached());
         }
     }
 
     fn response(
         &self,
-        turn: &Turn<'_>,
+        decision: &Decision<'_>,
         request: &StreamsGroupHeartbeatRequest,
         with_tasks: bool,
     ) -> StreamsGroupHeartbeatResponse {
-        let (member, config) = (&self.members[&request.member_id], turn.config());
+        let (member, config) = (&self.members[&request.member_id], decision.config());
         let ids = |subtopology_id, partitions| TaskIds { subtopology_id, partitions, ..Default::default() };
         let [active_tasks, standby_tasks, warmup_tasks] = match with_tasks {
             true => to_lists(&member.current.tasks(), ids).map(Some),
@@ -356,7 +359,7 @@ impl Streams {
             standby_tasks,
             warmup_tasks,
             endpoint_information_epoch: self.endpoints_epoch,
-            partitions_by_user_endpoint: lacks_endpoints.then(|| self.endpoints(turn.cluster)),
+            partitions_by_user_endpoint: lacks_endpoints.then(|| self.endpoints(decision.cluster)),
             ..Default::default()
         }
     }

@@ -22,9 +22,9 @@ use milena_wire::messages::offset_commit_request::OffsetCommitRequest;
 use milena_wire::messages::streams_group_metadata_value::StreamsGroupMetadataValue;
 
 use crate::classic::{NEVER, Subscriptions, millis};
+use crate::decision::Decision;
 use crate::flat_map::FlatMap;
 use crate::text::Quoted;
-use crate::turn::Turn;
 use crate::typed::{CommitKind, GroupType, Membership};
 pub use heartbeat::StreamsHeartbeatReply;
 use layout::Layout;
@@ -88,13 +88,13 @@ impl Default for Streams {
 
 impl Streams {
     /// Removes a member, so that its tasks go to others.
-    fn remove(&mut self, turn: &mut Turn<'_>, member_id: &Str, reason: &str) {
-        turn.note(format_args!("member {} is removed: {reason}", Quoted(member_id)));
-        self.delete_member(turn, member_id);
-        self.raise_epoch(turn, self.metadata.clone());
+    fn remove(&mut self, decision: &mut Decision<'_>, member_id: &Str, reason: &str) {
+        decision.note(format_args!("member {} is removed: {reason}", Quoted(member_id)));
+        self.delete_member(decision, member_id);
+        self.raise_epoch(decision, self.metadata.clone());
         if self.members.is_empty() {
             self.shutdown_by = None;
-            self.write_target_epoch(turn);
+            self.write_target_epoch(decision);
         }
     }
 
@@ -136,23 +136,23 @@ impl Membership for Streams {
         self.apply(record);
     }
 
-    fn activate(&mut self, turn: &mut Turn<'_>) {
-        let session_ends = turn.time().after(turn.config().streams.session_timeout);
+    fn activate(&mut self, decision: &mut Decision<'_>) {
+        let session_ends = decision.time().after(decision.config().streams.session_timeout);
         for member in self.members.values_mut() {
             member.session_ends = session_ends;
-            member.revocation_ends = turn.time().after(millis(member.profile.rebalance_timeout_ms));
+            member.revocation_ends = decision.time().after(millis(member.profile.rebalance_timeout_ms));
             self.next_check = self.next_check.min(member.deadline());
         }
         // members must not mistake an epoch of this coordinator for one of the last
-        self.endpoints_epoch = turn.now.wall.get() as i32 & i32::MAX;
+        self.endpoints_epoch = decision.now.wall.get() as i32 & i32::MAX;
     }
 
     fn next_check(&self) -> Instant {
         self.next_check
     }
 
-    fn expire(&mut self, turn: &mut Turn<'_>) {
-        let now = turn.time();
+    fn expire(&mut self, decision: &mut Decision<'_>) {
+        let now = decision.time();
         let reason = |member: &Member| match member.session_ends <= now {
             true => "its session has expired",
             false => "it did not give up its tasks within its rebalance timeout",
@@ -160,7 +160,7 @@ impl Membership for Streams {
         let late = self.members.iter().filter(|(_, member)| member.deadline() <= now);
         let late: Vec<(Str, &str)> = late.map(|(id, member)| (id.clone(), reason(member))).collect();
         for (member_id, reason) in late {
-            self.remove(turn, &member_id, reason);
+            self.remove(decision, &member_id, reason);
         }
         self.next_check = self.members.values().map(Member::deadline).min().unwrap_or(NEVER);
     }

@@ -23,7 +23,7 @@ use milena_wire::{Message, Str, decode, encode};
 use super::member::{Current, Held, Member, Task, Tasks, from_lists, to_lists};
 use super::topology::Topology;
 use super::{FIRST_EPOCH, Streams};
-use crate::turn::Turn;
+use crate::decision::Decision;
 
 /// Kafka's states of a member.
 const STABLE: i8 = 1;
@@ -102,46 +102,50 @@ impl Streams {
         member.current = current;
     }
 
-    fn write(&mut self, turn: &mut Turn<'_>, record: GroupRecord) {
+    fn write(&mut self, decision: &mut Decision<'_>, record: GroupRecord) {
         self.apply(&record);
-        turn.write(record);
+        decision.write(record);
     }
 
     /// Begins the next group epoch, with the topics and settings in `metadata`.
-    pub(super) fn raise_epoch(&mut self, turn: &mut Turn<'_>, mut metadata: StreamsGroupMetadataValue) {
+    pub(super) fn raise_epoch(
+        &mut self,
+        decision: &mut Decision<'_>,
+        mut metadata: StreamsGroupMetadataValue,
+    ) {
         metadata.epoch = self.metadata.epoch.saturating_add(1);
-        let key = GroupKey { group_id: turn.group_id.clone() };
-        self.write(turn, GroupRecord::StreamsGroupMetadata(key, Some(metadata)));
+        let key = GroupKey { group_id: decision.group_id.clone() };
+        self.write(decision, GroupRecord::StreamsGroupMetadata(key, Some(metadata)));
     }
 
-    pub(super) fn write_topology(&mut self, turn: &mut Turn<'_>, topology: Topology) {
-        let key = TopologyKey { group_id: turn.group_id.clone() };
-        self.write(turn, GroupRecord::StreamsGroupTopology(key, Some(topology.value)));
+    pub(super) fn write_topology(&mut self, decision: &mut Decision<'_>, topology: Topology) {
+        let key = TopologyKey { group_id: decision.group_id.clone() };
+        self.write(decision, GroupRecord::StreamsGroupTopology(key, Some(topology.value)));
     }
 
-    pub(super) fn write_profile(&mut self, turn: &mut Turn<'_>, member_id: &Str, profile: Profile) {
-        let key = ProfileKey { group_id: turn.group_id.clone(), member_id: member_id.clone() };
-        self.write(turn, GroupRecord::StreamsGroupMemberMetadata(key, Some(profile)));
+    pub(super) fn write_profile(&mut self, decision: &mut Decision<'_>, member_id: &Str, profile: Profile) {
+        let key = ProfileKey { group_id: decision.group_id.clone(), member_id: member_id.clone() };
+        self.write(decision, GroupRecord::StreamsGroupMemberMetadata(key, Some(profile)));
     }
 
-    pub(super) fn write_target(&mut self, turn: &mut Turn<'_>, member_id: &Str, target: &Tasks) {
-        let key = TargetKey { group_id: turn.group_id.clone(), member_id: member_id.clone() };
+    pub(super) fn write_target(&mut self, decision: &mut Decision<'_>, member_id: &Str, target: &Tasks) {
+        let key = TargetKey { group_id: decision.group_id.clone(), member_id: member_id.clone() };
         let ids = |subtopology_id, partitions| TargetIds { subtopology_id, partitions, ..Default::default() };
         let [active_tasks, standby_tasks, warmup_tasks] = to_lists(target, ids);
         let value = TargetValue { active_tasks, standby_tasks, warmup_tasks, ..Default::default() };
-        self.write(turn, GroupRecord::StreamsGroupTargetAssignmentMember(key, Some(value)));
+        self.write(decision, GroupRecord::StreamsGroupTargetAssignmentMember(key, Some(value)));
     }
 
     /// Records that the targets are those of the current group epoch.
-    pub(super) fn write_target_epoch(&mut self, turn: &mut Turn<'_>) {
-        let key = EpochKey { group_id: turn.group_id.clone() };
-        let (assignment_epoch, assignment_timestamp) = (self.metadata.epoch, turn.now.wall.get());
+    pub(super) fn write_target_epoch(&mut self, decision: &mut Decision<'_>) {
+        let key = EpochKey { group_id: decision.group_id.clone() };
+        let (assignment_epoch, assignment_timestamp) = (self.metadata.epoch, decision.now.wall.get());
         let value = EpochValue { assignment_epoch, assignment_timestamp, ..Default::default() };
-        self.write(turn, GroupRecord::StreamsGroupTargetAssignmentMetadata(key, Some(value)));
+        self.write(decision, GroupRecord::StreamsGroupTargetAssignmentMetadata(key, Some(value)));
     }
 
-    pub(super) fn write_current(&mut self, turn: &mut Turn<'_>, member_id: &Str, current: &Current) {
-        let key = CurrentKey { group_id: turn.group_id.clone(), member_id: member_id.clone() };
+    pub(super) fn write_current(&mut self, decision: &mut Decision<'_>, member_id: &Str, current: &Current) {
+        let key = CurrentKey { group_id: decision.group_id.clone(), member_id: member_id.clone() };
         let [active_tasks, standby_tasks, warmup_tasks] = held_lists(&current.assigned);
         let [active, standby, warmup] = held_lists(&current.revoking);
         let value = CurrentValue {
@@ -160,12 +164,12 @@ impl Streams {
             warmup_tasks_pending_revocation: warmup,
             ..Default::default()
         };
-        self.write(turn, GroupRecord::StreamsGroupCurrentMemberAssignment(key, Some(value)));
+        self.write(decision, GroupRecord::StreamsGroupCurrentMemberAssignment(key, Some(value)));
     }
 
-    pub(super) fn delete_member(&mut self, turn: &mut Turn<'_>, member_id: &Str) {
-        for tombstone in member_tombstones(turn.group_id, member_id) {
-            self.write(turn, tombstone);
+    pub(super) fn delete_member(&mut self, decision: &mut Decision<'_>, member_id: &Str) {
+        for tombstone in member_tombstones(decision.group_id, member_id) {
+            self.write(decision, tombstone);
         }
     }
 }

@@ -241,7 +241,7 @@ proptest! {
             prop_assert!(clients.iter().flat_map(|client| &client.owned).all(|one| seen.insert(one)), "{clients:?}");
         }
         world.pass(Duration::from_secs(1));
-        (0..25).for_each(|turn| poll(world, &mut clients[turn % 5], true));
+        (0..25).for_each(|decision| poll(world, &mut clients[decision % 5], true));
         prop_assert_eq!(type_and_state(world), ("consumer", "Stable"));
         let owned: BTreeSet<i32> = clients.into_iter().flat_map(|client| client.owned).collect();
         prop_assert!(owned.into_iter().eq(0..world.cluster.topics["orders"].1));

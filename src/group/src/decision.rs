@@ -18,7 +18,7 @@ pub type Token = u64;
 pub type GroupsOutcome = Outcome<Record, Token, Reply, Note>;
 
 /// A decision about one group.
-pub(crate) struct Turn<'a> {
+pub(crate) struct Decision<'a> {
     pub group_id: &'a Str,
     pub settings: &'a Settings,
     pub cluster: &'a dyn Cluster,
@@ -28,7 +28,7 @@ pub(crate) struct Turn<'a> {
     pub outcome: &'a mut GroupsOutcome,
 }
 
-impl Turn<'_> {
+impl Decision<'_> {
     /// The monotonic time.
     pub(crate) fn time(&self) -> Instant {
         self.now.monotonic
