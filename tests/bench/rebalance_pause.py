@@ -74,6 +74,8 @@ def one_round(group, size):
     for change in ("leaves", "dies"):
         process, stop = group.start(["last"])
         yield "joins", group.settle(size)
+        # right after a report, the process still holds the lock of the queue
+        time.sleep(0.5)
         if change == "leaves":
             stop.set()
         else:
