@@ -35,18 +35,21 @@ impl AllOrNothing {
     fn check_end(&self, end: &OfTransaction, asked: u64) -> Result<(), String> {
         let found: BTreeSet<u64> = end.records().map(|(.., record)| record).collect();
         let shown: BTreeSet<u64> = found.iter().filter_map(|record| Some(self.sent.get(record)?.0)).collect();
-        let mut later_keys = BTreeSet::new();
+        let (mut later_keys, mut replaced) = (BTreeSet::new(), BTreeSet::new());
         for (record, (transaction, tp, key)) in self.sent.iter().rev() {
             let is_committed = shown.contains(transaction)
                 || self.committed.get(transaction).is_some_and(|since| *since <= asked);
-            if is_committed && key.is_none_or(|key| later_keys.insert(key)) && !found.contains(record) {
+            if is_committed && key.is_some_and(|key| !later_keys.insert(key)) {
+                replaced.insert(*record);
+            } else if is_committed && !found.contains(record) {
                 return Err(format!(
                     "transaction {transaction} is committed, but {tp} lacks its record #{record}"
                 ));
             }
         }
-        let places: BTreeMap<_, u64> =
-            end.records().map(|(tp, offset, record)| ((tp, offset), record)).collect();
+        // each replica compacts its own log, so an earlier leader may have removed what the last one still has
+        let kept = end.records().filter(|(.., record)| !replaced.contains(record));
+        let places: BTreeMap<_, u64> = kept.map(|(tp, offset, record)| ((tp, offset), record)).collect();
         for CommittedRead { tp, from, next, records, .. } in &self.reads {
             let mut due = places.range((*tp, *from)..(*tp, *next));
             if let Some(((_, offset), record)) =
@@ -111,5 +114,7 @@ mod tests {
         let before = [keyed(1, 10), Committing(1), OfTransaction::Committed(1), keyed(2, 11), Committing(2)];
         assert!(fires([&before[..], &[end(&[11])]].concat()).is_empty());
         assert_eq!(fires([&before[..], &[end(&[])]].concat()), ["all-or-nothing"]);
+        assert!(fires([&before[..], &[read(&[11]), end(&[10, 11])]].concat()).is_empty());
+        assert_eq!(fires([&before[..], &[read(&[]), end(&[10])]].concat()), ["all-or-nothing"]);
     }
 }

@@ -97,9 +97,10 @@ impl Oracle for CutInSilence {
             // the files must have them even if the partition does not serve
             Observation::Log { tp, batches } => {
                 let end = batches.iter().map(|batch| batch.next).max().unwrap_or(Offset::ZERO);
-                // after retention a partial batch of a failed append may be all that is left
+                // after retention a partial batch of a failed append may be all that is left, and a follower may
+                // still have old segments while it restarts at its leader's log start
                 let has_records = batches.iter().any(|batch| batch.next > batch.base);
-                if !has_records && self.trimmed.is_retained(*tp) {
+                if (!has_records || self.is_cluster) && self.trimmed.is_retained(*tp) {
                     return Ok(());
                 }
                 // deleted records need not be in any file
