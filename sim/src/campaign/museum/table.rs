@@ -13,14 +13,14 @@ const HEAD: &str = "\
 
 Known bugs, most of them from Kafka and similar systems, each as a small patch under `scenarios/museum`. They show that the
 simulator finds such bugs: `cargo sim museum NAME` plants one in a copy of the sources and runs seeds until its check fails.
-The unit tests of the changed crates pass with each of them, and the same seeds pass without it.
+The unit tests of the changed crates pass with each of them.
 
 ";
 
 const TAIL: &str = "
 Some known bugs are not planted:
 
-- Unit tests find KAFKA-7128, KAFKA-7786, KAFKA-12460, KAFKA-13173 and Redpanda issue 17675.
+- Unit tests find KAFKA-7128, KAFKA-7786, KAFKA-12460, KAFKA-13173, KAFKA-17754 and Redpanda issue 17675.
 - KAFKA-15100 cannot occur, because one task drives the metadata quorum.
 - Without the fence of KIP-320 the next fetch repairs the difference, and a broker that registers again leaves the ISR before it
   fetches, so KIP-903 and KAFKA-15495 have no effect.
@@ -32,12 +32,17 @@ pub fn page(root: &Path, bugs: &[PlantedBug]) -> String {
     // writing to a string cannot fail
     let _ = write!(
         page,
-        "*Seeds* is the median number of seeds until the check fails, over {RANGES} ranges of seeds; *nodes* is the size of the cluster.\n\n\
+        "*Seeds* is the median number of seeds until the check fails, over {RANGES} ranges of seeds, or as many as the brackets say; *nodes* is the size of the cluster.\n\n\
          | name | what it brings back | source | check | seeds | nodes |\n| --- | --- | --- | --- | ---: | ---: |\n"
     );
     for bug in bugs {
         let PlantedBug { id, bug: what, source, check, nodes, .. } = bug;
-        let median = Record::load(root, bug).median().map_or("–".to_owned(), |median| median.to_string());
+        let record = Record::load(root, bug);
+        let median = match (record.median(), record.found_after.len() as u64) {
+            (None, _) => "–".to_owned(),
+            (Some(median), RANGES) => median.to_string(),
+            (Some(median), ranges) => format!("{median} ({ranges})"),
+        };
         let _ = writeln!(
             page,
             "| [{id}](../scenarios/museum/{id}/bug.toml) | {what} | {source} | {check} | {median} | {nodes} |"
