@@ -582,7 +582,7 @@ impl fmt::Display for Observation {
                 write!(f, "stopped clean: {dir} ends at {claims}, its batches at {durable}")
             }
             Self::Witness { dir, claims, durable } => {
-                write!(f, "the recovery point of {dir} is {claims}, its batches are durable below {durable}")
+                write!(f, "{dir}: recovery point {claims}, durable {durable}")
             }
             Self::Epochs { tp, known, batches, end } => {
                 write!(f, "epochs of {tp}, {} batches to {end}: {known:?}", batches.len())

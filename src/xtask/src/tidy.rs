@@ -11,8 +11,9 @@ const FILE_LINES_MAX: usize = 800;
 const FUNCTION_LINES_MAX: usize = 70;
 
 /// The files that may use plain locks, atomics or thread-locals, because they implement the replacement for
-/// them.
-const PLAIN_LOCKS: &[&str] = &["src/runtime/src/shared.rs", "src/probe/src/lib.rs"];
+/// them, or only remember the result of a pure function.
+const PLAIN_LOCKS: &[&str] =
+    &["src/runtime/src/shared.rs", "src/probe/src/lib.rs", "src/schema/src/json/mod.rs"];
 /// The crates that implement the real or the simulated environment, and tools. They may use plain locks.
 const ENVIRONMENTS: &[&str] = &["src/host/", "src/meter/", "src/xtask/", "sim/", "tests/"];
 
