@@ -581,9 +581,7 @@ impl fmt::Display for Observation {
             Self::CleanStop { dir, claims, durable } => {
                 write!(f, "stopped clean: {dir} ends at {claims}, its batches at {durable}")
             }
-            Self::Witness { dir, claims, durable } => {
-                write!(f, "{dir}: recovery point {claims}, durable {durable}")
-            }
+            Self::Witness { dir, claims, durable } => write!(f, "{dir}: recovery {claims}, synced {durable}"),
             Self::Epochs { tp, known, batches, end } => {
                 write!(f, "epochs of {tp}, {} batches to {end}: {known:?}", batches.len())
             }
