@@ -13,7 +13,7 @@ use milena_client::{
 use milena_host::Host;
 use milena_runtime::sync::mpsc;
 use milena_runtime::{Lane, Runtime};
-use milena_types::{Offset, PartitionIndex, Timestamp, TopicName};
+use milena_types::{ErrorCode, Offset, PartitionIndex, Timestamp, TopicName};
 use serde_json::{Value, json};
 
 use self::decode::{Decoded, Decoder};
@@ -103,6 +103,42 @@ fn parse_from(text: &str) -> Result<From, String> {
 
 type Chunk = Result<(PartitionIndex, Fetched), ClientError>;
 
+/// A partition that is being read.
+struct Source {
+    client: Client,
+    topic: TopicName,
+    partition: PartitionIndex,
+    reader: PartitionReader,
+    /// Whether it is read from the beginning, and no fetch has succeeded yet.
+    is_at_beginning: bool,
+}
+
+impl Source {
+    /// Retention may move the beginning before the first fetch. Later, deleted records are an error, since the output
+    /// would have a gap.
+    async fn next(&mut self, options: &FetchOptions) -> Result<Fetched, ClientError> {
+        loop {
+            match self.reader.next(options).await {
+                Err(error) if self.is_at_beginning && error.code() == Some(ErrorCode::OffsetOutOfRange) => {
+                    let (client, topic, partition) = (&self.client, &self.topic, self.partition);
+                    let first = client
+                        .list_offsets(topic, partition, OffsetSpec::Earliest, options.isolation)
+                        .await?
+                        .offset;
+                    if first == self.reader.position() {
+                        return Err(error);
+                    }
+                    self.reader = client.reader(topic, partition, first);
+                }
+                fetched => {
+                    self.is_at_beginning = false;
+                    return fetched;
+                }
+            }
+        }
+    }
+}
+
 /// Prints records until the command should stop, or forever.
 pub async fn run(host: &Host, consume: Consume) -> Result<(), Problem> {
     let topic = TopicName::new(&consume.topic).map_err(|error| error.to_string())?;
@@ -119,11 +155,14 @@ async fn run_alone(runtime: &Runtime, consume: Consume, topic: TopicName) -> Res
     let (sender, mut chunks) = mpsc::channel(CHUNKS_MAX);
     for partition in partitions {
         let (reader, end) = begin(&client, &topic, partition, &consume).await?;
-        runtime.spawn(
-            Lane::Data,
-            "consume",
-            read(reader, partition, end, consume.isolation(), sender.clone()),
-        );
+        let source = Source {
+            client: client.clone(),
+            topic: topic.clone(),
+            partition,
+            reader,
+            is_at_beginning: consume.from == From::Beginning,
+        };
+        runtime.spawn(Lane::Data, "consume", read(source, end, consume.isolation(), sender.clone()));
     }
     drop(sender);
     let mut left = consume.count.unwrap_or(u64::MAX);
@@ -199,20 +238,14 @@ async fn begin(
 }
 
 /// Reads one partition until `end`, or until the receiver is dropped.
-async fn read(
-    mut reader: PartitionReader,
-    partition: PartitionIndex,
-    end: Option<Offset>,
-    isolation: Isolation,
-    sender: mpsc::Sender<Chunk>,
-) {
+async fn read(mut source: Source, end: Option<Offset>, isolation: Isolation, sender: mpsc::Sender<Chunk>) {
     let options = FetchOptions { max_wait: Duration::from_millis(500), isolation, ..FetchOptions::default() };
-    while end.is_none_or(|end| reader.position() < end) {
-        let fetched = reader.next(&options).await;
+    while end.is_none_or(|end| source.reader.position() < end) {
+        let fetched = source.next(&options).await;
         let failed = fetched.is_err();
         let chunk = fetched.map(|mut fetched| {
             fetched.records.retain(|record| end.is_none_or(|end| record.offset < end));
-            (partition, fetched)
+            (source.partition, fetched)
         });
         if sender.send(chunk).await.is_err() || failed {
             return;
