@@ -275,6 +275,10 @@ async fn check_all(context: &RunContext, plan: &Plan) -> Result<(), String> {
         Last::Power => cluster.members().for_each(|member| member.power_loss(LAST_DOWN)),
     }
     until(context, "not all nodes serve after the last restart", || cluster.serves()).await?;
+    if plan.last == Last::Power && plan.repairs_corruption() {
+        // if all replicas may have lost unsynced records, only the last leader may lead, and it may be corrupted
+        elect_uncleanly(context, plan).await?;
+    }
     demand_records(context, plan, 1, plan.partitions().collect()).await?;
     let ends = read_everything(context, plan).await?;
     consumers_reach_end(context, plan, &ends).await?;
