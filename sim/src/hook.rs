@@ -17,10 +17,14 @@ const FIRES: Ratio = Ratio::new(1, 4);
 /// The share of expensive checks that run.
 const EXPENSIVE: Ratio = Ratio::new(1, 20);
 
+/// The sites that are faults. With a short session, lost heartbeats move coordinators faster than a group rebalances.
+const FAULTS: [&str; 1] = ["heartbeat: one is left out"];
+
 /// The marks and sites reached so far.
 pub(crate) struct Marks {
     seed: u64,
     buggify: bool,
+    is_healed: bool,
     passed: BTreeMap<&'static str, u64>,
     sites: BTreeMap<&'static str, Site>,
 }
@@ -33,11 +37,16 @@ struct Site {
 
 impl Marks {
     pub(crate) fn new(seed: u64, buggify: bool) -> Marks {
-        Marks { seed, buggify, passed: BTreeMap::new(), sites: BTreeMap::new() }
+        Marks { seed, buggify, is_healed: false, passed: BTreeMap::new(), sites: BTreeMap::new() }
+    }
+
+    /// From now on the sites that are faults do not fire.
+    pub(crate) fn heal(&mut self) {
+        self.is_healed = true;
     }
 
     fn fires(&mut self, name: &'static str) -> bool {
-        if !self.buggify {
+        if !self.buggify || (self.is_healed && FAULTS.contains(&name)) {
             return false;
         }
         let seed = self.seed;

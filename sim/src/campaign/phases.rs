@@ -65,6 +65,7 @@ pub(super) async fn run_phases(world: World, plan: Plan, judge: Judge) {
     world.sleep_until(plan.safety() + Duration::from_millis(1)).await;
     world.note("heal", "");
     cluster.heal();
+    world.lock().marks.heal();
     context.progress.end_producers();
     if plan.nodes > 1 {
         tell_when_settled(&context, &plan);
