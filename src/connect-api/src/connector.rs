@@ -1,0 +1,108 @@
+//! The traits of connectors, and how a worker learns of them.
+
+use milena_runtime::{BoxFuture, Runtime};
+use serde_json::Value as Json;
+
+use crate::{Config, Key, Problem, Record, Result, SinkRecord};
+
+/// The position in one partition of a source, such as a file. Both parts are flat JSON objects.
+#[derive(Clone, PartialEq, Debug)]
+pub struct SourceOffset {
+    /// What is read, such as `{"filename": "a.txt"}`.
+    pub partition: Json,
+    /// How far, such as `{"position": 42}`.
+    pub offset: Json,
+}
+
+/// The positions in several partitions of a source.
+pub type Offsets = Vec<SourceOffset>;
+
+/// Records and the positions after them. The runtime stores both or neither. Either may be empty.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct Batch {
+    /// The records in their order.
+    pub records: Vec<Record>,
+    /// The partitions whose position has changed.
+    pub offsets: Offsets,
+}
+
+/// A task that reads from another system. It is dropped when it stops, and after any error.
+pub trait Source: Send {
+    /// Returns the next records, or an empty batch after about a second without any. The runtime may poll
+    /// again before the last batch is committed. It drops the future only together with the source.
+    fn poll(&mut self) -> BoxFuture<'_, Result<Batch>>;
+
+    /// Says that `offsets` and all records before them are stored, so the other system may forget them.
+    fn committed<'a>(&'a mut self, offsets: &'a Offsets) -> BoxFuture<'a, Result<()>> {
+        let _ = offsets;
+        Box::pin(async { Ok(()) })
+    }
+}
+
+/// A task that writes to another system. It is dropped when it stops, and after any error but `Error::Data`.
+/// The next task gets all records since the last flush again.
+pub trait Sink: Send {
+    /// Takes records; it may buffer them. `Error::Data` means that it took none of them. The runtime then
+    /// passes them one by one to find those that `errors.tolerance` applies to.
+    fn put<'a>(&'a mut self, records: &'a [SinkRecord]) -> BoxFuture<'a, Result<()>>;
+
+    /// Makes all taken records durable. The runtime then commits their offsets.
+    fn flush(&mut self) -> BoxFuture<'_, Result<()>>;
+}
+
+/// What a task starts with.
+#[derive(Clone)]
+pub struct Context {
+    /// Time, network and files.
+    pub runtime: Runtime,
+    /// The name of the connector.
+    pub connector: String,
+    /// The number of the task, from 0.
+    pub task: usize,
+    /// The number of tasks of the connector.
+    pub tasks: usize,
+    /// The validated configuration, with defaults and with the values of config providers.
+    pub config: Config,
+    /// The stored offsets of a source connector.
+    pub offsets: Offsets,
+}
+
+impl Context {
+    /// The stored offset of `partition`.
+    pub fn offset(&self, partition: &Json) -> Option<&Json> {
+        self.offsets.iter().find(|stored| stored.partition == *partition).map(|stored| &stored.offset)
+    }
+}
+
+/// Starts a task.
+#[derive(Clone, Copy)]
+pub enum Open {
+    /// Starts a task of a source connector.
+    Source(fn(Context) -> BoxFuture<'static, Result<Box<dyn Source>>>),
+    /// Starts a task of a sink connector.
+    Sink(fn(Context) -> BoxFuture<'static, Result<Box<dyn Sink>>>),
+}
+
+/// A kind of connector that a worker can run.
+#[derive(Clone)]
+pub struct Plugin {
+    /// The value of `connector.class`. The part after the last dot is accepted too.
+    pub class: &'static str,
+    /// Its own keys, without those that every connector has.
+    pub keys: Vec<Key>,
+    /// Finds what is wrong beyond the types of single keys. It does no I/O.
+    pub check: fn(&Config) -> Vec<Problem>,
+    /// The most tasks that it can use; `tasks.max` may lower it.
+    pub max_tasks: usize,
+    /// Whether a source reads the same records again from a stored offset, which exactly-once delivery needs.
+    pub exactly_once: bool,
+    /// Starts a task.
+    pub open: Open,
+}
+
+impl Plugin {
+    /// A plugin with one task, no further checks and no exactly-once delivery.
+    pub fn new(class: &'static str, keys: Vec<Key>, open: Open) -> Plugin {
+        Plugin { class, keys, check: |_| Vec::new(), max_tasks: 1, exactly_once: false, open }
+    }
+}

@@ -1,0 +1,1 @@
+//! Connectors that read changes from Postgres and write records to it.

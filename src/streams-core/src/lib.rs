@@ -1,0 +1,1 @@
+//! Topologies, operators and state stores; pure.
