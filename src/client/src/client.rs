@@ -57,6 +57,17 @@ impl Client {
         }
     }
 
+    /// A client of the same cluster with the same settings, but with its own connections. Its requests do not
+    /// wait behind those of this client.
+    pub fn with_own_connections(&self) -> Client {
+        Client::new(&self.runtime, self.bootstrap.to_vec(), (*self.config).clone())
+    }
+
+    /// The runtime that it uses.
+    pub fn runtime(&self) -> &Runtime {
+        &self.runtime
+    }
+
     /// A connection to broker `node`.
     pub async fn connection(&self, node: NodeId) -> Result<RpcClient, ClientError> {
         self.connection_for(node, Purpose::General).await

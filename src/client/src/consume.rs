@@ -292,19 +292,39 @@ pub(crate) fn read_with_epochs(
 }
 
 fn read_batches(
+    bytes: Bytes,
+    offset: Offset,
+    aborted: Vec<AbortedTransaction>,
+    epochs: &mut Epochs,
+) -> Result<(Vec<Record>, Offset), ClientError> {
+    let (mut records, mut codecs) = (Vec::new(), Codecs::default());
+    let next = visit_batches(bytes, offset, aborted, epochs, |batch| {
+        for record in codecs.records(&batch, &Limits::default())? {
+            let record = record?;
+            if record.offset >= offset {
+                records.push(record);
+            }
+        }
+        Ok(())
+    })?;
+    Ok((records, next))
+}
+
+/// Calls `visit` with each batch that has records for a reader at `offset`. Returns the offset to fetch next.
+pub(crate) fn visit_batches(
     mut bytes: Bytes,
     offset: Offset,
     mut aborted: Vec<AbortedTransaction>,
     epochs: &mut Epochs,
-) -> Result<(Vec<Record>, Offset), ClientError> {
+    mut visit: impl FnMut(Batch) -> Result<(), ClientError>,
+) -> Result<Offset, ClientError> {
     aborted.sort_by_key(|transaction| std::cmp::Reverse(transaction.first_offset));
     let mut open_aborted = BTreeSet::new();
-    let (mut records, mut codecs) = (Vec::new(), Codecs::default());
     let mut next = offset;
     // The broker may return part of the last batch. `split_first` ignores that part, and it is fetched again.
     while let Some(batch) = Batch::split_first(&mut bytes)? {
         batch.check_crc()?;
-        let header = &batch.header;
+        let header = batch.header;
         while aborted.last().is_some_and(|transaction| transaction.first_offset <= header.last_offset().get())
         {
             let transaction = aborted.pop().expect("the list is not empty");
@@ -320,18 +340,13 @@ fn read_batches(
                     open_aborted.remove(&header.producer_id);
                 }
             } else if !skipped {
-                for record in codecs.records(&batch, &Limits::default())? {
-                    let record = record?;
-                    if record.offset >= offset {
-                        records.push(record);
-                    }
-                }
+                visit(batch)?;
             }
             next = header.next_offset();
         }
     }
     always!(next >= offset, "the next offset never falls");
-    Ok((records, next))
+    Ok(next)
 }
 
 /// Whether a control batch marks an aborted transaction.

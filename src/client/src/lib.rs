@@ -93,12 +93,12 @@ pub use groups::{GroupFilter, GroupListing, GroupState, GroupType, MemberRef, Un
 pub use metadata::{Cluster, PartitionInfo, TopicInfo};
 pub use partition_offsets::PerPartition;
 pub use partitioner::{murmur2, partition_of_key};
-pub use producer::{Delivered, Delivery, Producer, ProducerRecord};
+pub use producer::{Delivered, Delivery, Payload, Producer, ProducerRecord};
 pub use reassign::{Move, Reassignment};
 pub use session_reader::{FetchedPart, SessionReader};
 pub use streams::{
-    InternalTopic, StreamsAssignment, StreamsGroupDescription, StreamsGroupMember, StreamsMember,
-    StreamsMemberConfig, StreamsStatus, StreamsTopology, Subtopology, TaskId, Tasks,
+    FetchedBatches, InternalTopic, StreamsAssignment, StreamsGroupDescription, StreamsGroupMember,
+    StreamsMember, StreamsMemberConfig, StreamsStatus, StreamsTopology, Subtopology, TaskId, Tasks,
 };
 pub use transaction::{
     HangingTransaction, ProducerState, Transaction, TransactionConfig, TransactionDescription,

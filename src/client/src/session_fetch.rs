@@ -72,7 +72,7 @@ pub(crate) async fn fetch(
     }
 }
 
-fn request(news: &SessionRequest<Key, FetchPosition>, limits: &FetchLimits) -> FetchRequest {
+pub(crate) fn request(news: &SessionRequest<Key, FetchPosition>, limits: &FetchLimits) -> FetchRequest {
     let partition = |((_, at), wanted): &(Key, FetchPosition)| FetchPartition {
         partition: at.partition.get(),
         current_leader_epoch: wanted.leader_epoch.get(),

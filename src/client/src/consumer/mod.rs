@@ -11,7 +11,7 @@ mod group_metadata;
 mod inbox;
 mod membership;
 mod partition;
-mod positions;
+pub(crate) mod positions;
 mod protocol;
 mod reader;
 mod reconciler;

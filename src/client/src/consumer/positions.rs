@@ -20,7 +20,7 @@ use super::config::OffsetReset;
 use super::inbox::{Unknown, Wanted};
 use super::partition::{Position, Start};
 use crate::metadata::Leader;
-use crate::{ClientError, CommittedOffset, CommittedOffsets, ConsumerError, OffsetSpec};
+use crate::{Client, ClientError, CommittedOffset, CommittedOffsets, ConsumerError, OffsetSpec};
 
 /// The last version of OffsetFetch that identifies topics by name.
 const LAST_WITH_NAMES: i16 = 9;
@@ -139,18 +139,26 @@ pub(super) async fn committed(
     inner: &Inner,
     partitions: &BTreeSet<TopicPartition>,
 ) -> Result<CommittedOffsets, ConsumerError> {
-    let group = inner.config.check_group()?;
+    Ok(ask_committed(&inner.client, inner.config.check_group()?, partitions).await?)
+}
+
+/// The stable offsets of `group` in these partitions. Asks once.
+pub(crate) async fn ask_committed(
+    client: &Client,
+    group: &str,
+    partitions: &BTreeSet<TopicPartition>,
+) -> Result<CommittedOffsets, ClientError> {
     let answer = async {
-        let connection = inner.client.coordinator(group).await?;
+        let connection = client.coordinator(group).await?;
         let version = connection.versions().pick_up_to::<OffsetFetchRequest>(LAST_WITH_NAMES)?;
         let reply = connection.call_at(version, &request(group, partitions, version)).await?;
         read(group, &reply, version)
     };
     let answer = answer.await;
     if let Err(error) = &answer {
-        inner.client.coordinator_failed(group, error).await;
+        client.coordinator_failed(group, error).await;
     }
-    Ok(answer?)
+    answer
 }
 
 fn request(group: &str, partitions: &BTreeSet<TopicPartition>, version: i16) -> OffsetFetchRequest {

@@ -1,6 +1,7 @@
 //! The producer. This file has the public API, `core` makes the decisions and `sender` does the I/O.
 
 mod batch;
+mod bulk;
 mod core;
 mod partition;
 mod sender;
@@ -20,7 +21,7 @@ use milena_types::{Offset, PartitionIndex, Timestamp, TopicName, TopicPartition}
 
 use crate::partitioner::{Sticky, partition_of_key};
 use crate::{Client, ClientError, ProduceError, ProducerConfig};
-use batch::Payload;
+pub use batch::Payload;
 use core::{Completion, Core};
 pub(crate) use partition::Identity;
 pub(crate) use transactional::InTransaction;
@@ -103,7 +104,7 @@ struct Inner {
     client: Client,
     config: ProducerConfig,
     transaction: Option<InTransaction>,
-    core: Shared<Core<Token>>,
+    core: Shared<Core<Option<Token>>>,
     sticky: Shared<BTreeMap<TopicName, Sticky>>,
     status: Shared<Status>,
     /// Wakes the sender task.
@@ -259,7 +260,7 @@ impl Inner {
                 .with(|core| {
                     if !core.has_ended() && core.has_room(size) {
                         let (at, payload, token) = record.take().expect("a record is queued once");
-                        core.append(at, payload, token, now);
+                        core.append(at, payload, Some(token), now);
                     }
                     core.has_ended()
                 })
@@ -280,8 +281,9 @@ impl Inner {
     }
 
     /// Reports the results of records.
-    fn complete(&self, done: Vec<Completion<Token>>) {
+    fn complete(&self, done: Vec<Completion<Option<Token>>>) {
         for (token, result) in done {
+            let Some(token) = token else { continue };
             let delivered = result.map(|acknowledged| Delivered {
                 partition: token.partition,
                 offset: (acknowledged.offset >= 0).then_some(Offset(acknowledged.offset)),

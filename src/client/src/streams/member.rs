@@ -31,6 +31,9 @@ pub struct StreamsMemberConfig {
     pub topology: StreamsTopology,
     /// `group.instance.id`: makes this a static member. Needs Milena, or Apache Kafka 4.4 or newer.
     pub instance: Option<String>,
+    /// The member id; `None` for a random one. A member that restarts with the same id gets its tasks back at
+    /// once. No two running members may have the same id.
+    pub member_id: Option<String>,
     /// `application.server`: where the process answers interactive queries.
     pub endpoint: Option<HostPort>,
     /// `max.poll.interval.ms`: a member that takes longer to give up a task is removed.
@@ -42,7 +45,15 @@ impl StreamsMemberConfig {
     pub fn new(group: &str, process: &str, topology: StreamsTopology) -> StreamsMemberConfig {
         let (group, process, rebalance_timeout) =
             (group.to_owned(), process.to_owned(), Duration::from_secs(300));
-        StreamsMemberConfig { group, process, topology, instance: None, endpoint: None, rebalance_timeout }
+        StreamsMemberConfig {
+            group,
+            process,
+            topology,
+            instance: None,
+            member_id: None,
+            endpoint: None,
+            rebalance_timeout,
+        }
     }
 }
 
@@ -121,10 +132,11 @@ impl StreamsMember {
     /// A member that joins with its first heartbeat.
     pub fn new(client: &Client, config: StreamsMemberConfig) -> StreamsMember {
         let entropy = &client.runtime.entropy;
+        let random = || Uuid::from_entropy(entropy.next_u64(), entropy.next_u64()).to_string();
         StreamsMember {
             client: client.clone(),
+            id: config.member_id.clone().unwrap_or_else(random),
             config,
-            id: Uuid::from_entropy(entropy.next_u64(), entropy.next_u64()).to_string(),
             epoch: JOIN,
             endpoints_epoch: 0,
             wants_shutdown: false,

@@ -1,7 +1,9 @@
 //! Streams groups (KIP-1071): the members send their topology, and the coordinator assigns its tasks.
 
+mod batches;
 mod description;
 mod member;
+mod progress;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -9,6 +11,7 @@ use std::fmt;
 use milena_types::PartitionIndex;
 use milena_wire::Str;
 
+pub use batches::FetchedBatches;
 pub use description::{StreamsGroupDescription, StreamsGroupMember};
 pub use member::{StreamsAssignment, StreamsMember, StreamsMemberConfig, StreamsStatus};
 

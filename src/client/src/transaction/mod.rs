@@ -16,8 +16,8 @@ use milena_types::TopicPartition;
 
 use crate::consumer::transactional::Source;
 use crate::{
-    Client, CommittedOffset, CommittedOffsets, Consumer, ConsumerEvent, Delivery, GroupMetadata, Producer,
-    ProducerRecord, RecordBatch,
+    Client, CommittedOffset, CommittedOffsets, Consumer, ConsumerEvent, Delivery, GroupMetadata, Payload,
+    Producer, ProducerRecord, RecordBatch,
 };
 pub use admin::{TransactionDescription, TransactionFilter, TransactionListing, TransactionState};
 pub use config::TransactionConfig;
@@ -126,6 +126,31 @@ impl Transaction<'_> {
         };
         let sent = sent.await;
         self.end_step(sent)
+    }
+
+    /// Queues many records for one partition, like [`Producer::send_all`].
+    pub async fn send_all(
+        &mut self,
+        at: &TopicPartition,
+        records: Vec<Payload>,
+    ) -> Result<Option<Delivery>, TransactionError> {
+        self.start_step()?;
+        let sent = async {
+            if !records.is_empty() && !self.added.contains(at) {
+                self.producer.session.lock().await.add_partition(at).await?;
+                self.added.insert(at.clone());
+            }
+            Ok(self.records.send_all(at, records).await?)
+        };
+        let sent = sent.await;
+        self.end_step(sent)
+    }
+
+    /// Waits until all records that were queued so far are acknowledged.
+    pub async fn flush(&mut self) -> Result<(), TransactionError> {
+        self.start_step()?;
+        let flushed = self.records.flush_all().await;
+        self.end_step(flushed.map_err(Into::into))
     }
 
     /// Waits for the next records of `consumer`, and makes their offsets a part of this transaction. If it is not

@@ -1,0 +1,128 @@
+//! Fetches whole batches, for readers that limit their memory and decode records only when they need them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use milena_batch::Batch;
+use milena_rpc::SessionRequest;
+use milena_types::{ErrorCode, Isolation, NodeId, Offset, TopicPartition};
+use milena_wire::TOPIC_IDS_SINCE;
+use milena_wire::messages::fetch_request::FetchRequest;
+use milena_wire::messages::fetch_response::PartitionData;
+
+use crate::consume::visit_batches;
+use crate::pool::Purpose;
+use crate::session_fetch::{self, FetchLimits, FetchPosition};
+use crate::{Client, ClientError, FetchOptions, PerPartition};
+
+/// The batches of one partition.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct FetchedBatches {
+    /// Their checksums are verified. Markers and, with `read_committed`, aborted batches are left out. The first
+    /// batch may start before the requested offset.
+    pub batches: Vec<Batch>,
+    /// The offset to fetch next.
+    pub next_offset: Offset,
+    /// The end of what can be read: the high watermark or, with `read_committed`, the last stable offset.
+    pub end_offset: Offset,
+}
+
+impl Client {
+    /// The leaders of those of `partitions` that have one according to the current metadata. The flag says
+    /// whether [`Client::refresh_metadata`] is due for them.
+    pub async fn leaders(&self, partitions: &[TopicPartition]) -> (BTreeMap<TopicPartition, NodeId>, bool) {
+        let (leaders, ask) = self.known_leaders(partitions).await;
+        (leaders.into_iter().map(|(at, leader)| (at, leader.node)).collect(), !ask.is_empty())
+    }
+
+    /// Asks a broker once for the metadata of `partitions`.
+    pub async fn refresh_metadata(&self, partitions: &[TopicPartition]) -> Result<(), ClientError> {
+        let topics: BTreeSet<_> = partitions.iter().map(|at| at.topic.clone()).collect();
+        self.ask_metadata(Some(&Vec::from_iter(topics)), false).await.map(drop)
+    }
+
+    /// Sends one fetch to broker `node`, for each partition from its offset on. `options.max_bytes` holds for
+    /// each partition; only the first one with records may get a larger batch. Partitions without a known leader
+    /// are left out. The batches of a partition do not keep those of another one in memory.
+    pub async fn fetch_batches(
+        &self,
+        node: NodeId,
+        wanted: &[(TopicPartition, Offset)],
+        options: &FetchOptions,
+    ) -> Result<PerPartition<FetchedBatches>, ClientError> {
+        let fetched = self.fetch_batches_once(node, wanted, options).await;
+        for (at, _) in wanted {
+            let error = fetched.as_ref().map_or_else(Some, |all| all.get(at)?.as_ref().err());
+            if error.is_some_and(ClientError::is_stale_metadata) {
+                self.mark_stale(&at.topic).await;
+            }
+        }
+        fetched
+    }
+
+    async fn fetch_batches_once(
+        &self,
+        node: NodeId,
+        wanted: &[(TopicPartition, Offset)],
+        options: &FetchOptions,
+    ) -> Result<PerPartition<FetchedBatches>, ClientError> {
+        let connection = self.connection_for(node, Purpose::Fetch).await?;
+        let mut news = SessionRequest::without_session(Vec::new());
+        for (at, from) in wanted {
+            let Ok(leader) = self.known_leader(at).await else { continue };
+            let position = FetchPosition { from: *from, leader_epoch: leader.epoch };
+            news.wanted.push(((leader.topic_id, at.clone()), position));
+        }
+        let by_name = news.wanted.iter().any(|((id, _), _)| id.is_zero());
+        let newest = if by_name { TOPIC_IDS_SINCE - 1 } else { i16::MAX };
+        let version = connection.versions().pick_up_to::<FetchRequest>(newest)?;
+        let max_bytes = options.max_bytes.saturating_mul(i32::try_from(wanted.len()).unwrap_or(i32::MAX));
+        let request = session_fetch::request(&news, &FetchLimits { max_bytes, ..options.into() });
+        let reply = connection.call_at(version, &request).await?;
+        if reply.error_code != ErrorCode::None.code() {
+            return Err(ClientError::api("fetching partitions", reply.error_code));
+        }
+        let mut found = PerPartition::new();
+        for topic in reply.responses {
+            let is_topic = |(id, at): &session_fetch::Key| match topic.topic_id.is_zero() {
+                true => *at.topic.as_str() == *topic.topic,
+                false => *id == topic.topic_id,
+            };
+            let asked = news.wanted.iter().filter(|(key, _)| is_topic(key));
+            let asked: BTreeMap<_, _> =
+                asked.map(|((_, at), position)| (at.partition.get(), (at, position.from))).collect();
+            for data in topic.partitions {
+                let Some(&(at, from)) = asked.get(&data.partition_index) else { continue };
+                let read = match data.error_code {
+                    0 => read(data, from, options.isolation, wanted.len() > 1),
+                    code => Err(ClientError::api(format!("fetching {at} from offset {from}"), code)),
+                };
+                found.insert(at.clone(), read);
+            }
+        }
+        Ok(found)
+    }
+}
+
+fn read(
+    data: PartitionData,
+    from: Offset,
+    isolation: Isolation,
+    copy: bool,
+) -> Result<FetchedBatches, ClientError> {
+    let bytes = data.records.and_then(|records| records.into_bytes()).unwrap_or_default();
+    let (aborted, end) = match isolation {
+        Isolation::ReadUncommitted => (Vec::new(), data.high_watermark),
+        Isolation::ReadCommitted => (data.aborted_transactions.unwrap_or_default(), data.last_stable_offset),
+    };
+    let mut batches = Vec::new();
+    let next_offset = visit_batches(bytes, from, aborted, &mut Vec::new(), |mut batch| {
+        if copy {
+            batch.bytes = Bytes::copy_from_slice(&batch.bytes);
+        }
+        batches.push(batch);
+        Ok(())
+    })?;
+    Ok(FetchedBatches { batches, next_offset, end_offset: Offset(end) })
+}

@@ -1,0 +1,69 @@
+//! Reads and stores how far tasks have come, and deletes the records that they have processed.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use milena_types::{Offset, TopicPartition};
+use milena_wire::Str;
+use milena_wire::messages::delete_records_request::{
+    DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
+};
+
+use crate::consumer::positions::ask_committed;
+use crate::{Client, ClientError, CommittedOffsets, GroupMetadata};
+
+impl Client {
+    /// The committed offsets of `group` in `partitions`. Waits while an open transaction has offsets for one of
+    /// them.
+    pub async fn stable_offsets(
+        &self,
+        group: &str,
+        partitions: &BTreeSet<TopicPartition>,
+    ) -> Result<CommittedOffsets, ClientError> {
+        let mut retry = self.retry(format!("fetching the committed offsets of group {group:?}"));
+        loop {
+            match ask_committed(self, group, partitions).await {
+                Ok(offsets) => return Ok(offsets),
+                Err(error) => retry.after(error, None).await?,
+            }
+        }
+    }
+
+    /// Commits `offsets` as `member`. Fails with `UNKNOWN_MEMBER_ID` or `STALE_MEMBER_EPOCH` if its partitions
+    /// have gone to other members.
+    pub async fn commit_as_member(
+        &self,
+        member: &GroupMetadata,
+        offsets: &CommittedOffsets,
+    ) -> Result<(), ClientError> {
+        let refused = self.commit_as(&member.group, (&member.member_id, member.generation), offsets).await?;
+        refused.into_iter().next().map_or(Ok(()), |(_, error)| Err(error))
+    }
+
+    /// Deletes the records of each partition below its offset (KIP-107). Stops at the first error.
+    pub async fn delete_records(&self, below: &BTreeMap<TopicPartition, Offset>) -> Result<(), ClientError> {
+        for (at, offset) in below {
+            let mut retry = self.retry(format!("deleting records of {at}"));
+            while let Err(error) = self.delete_records_once(at, *offset).await {
+                retry.after(error, Some(&at.topic)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn delete_records_once(&self, at: &TopicPartition, below: Offset) -> Result<(), ClientError> {
+        let (partition_index, offset) = (at.partition.get(), below.get());
+        let partitions = vec![DeleteRecordsPartition { partition_index, offset, ..Default::default() }];
+        let request = DeleteRecordsRequest {
+            topics: vec![DeleteRecordsTopic { name: Str::from(&at.topic), partitions, ..Default::default() }],
+            timeout_ms: i32::try_from(self.config.request_timeout.as_millis()).unwrap_or(i32::MAX),
+            ..Default::default()
+        };
+        let reply = self.leader(at).await?.1.call(&request).await?;
+        let what = format!("deleting records of {at}");
+        match reply.topics.iter().flat_map(|topic| &topic.partitions).next().map(|one| one.error_code) {
+            Some(0) => Ok(()),
+            Some(code) => Err(ClientError::api(what, code)),
+            None => Err(ClientError::Incomplete(what)),
+        }
+    }
+}
