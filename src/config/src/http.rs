@@ -11,6 +11,10 @@ use crate::{ConfigError, Endpoint, InvalidConfig, Settings};
 pub struct HttpConfig {
     /// The addresses of the Schema Registry in `http.listeners`.
     pub registry: Vec<Endpoint>,
+    /// The addresses of Connect in `http.listeners`.
+    pub connect: Vec<Endpoint>,
+    /// `milena.connect.config`.
+    pub connect_config: Option<String>,
     /// `milena.http.allowed.origins`.
     pub allowed_origins: Vec<String>,
     /// `milena.http.max.connections`.
@@ -44,9 +48,13 @@ impl HttpConfig {
     /// Reads the settings. Fails for an unknown service, an invalid address, or a user without a password.
     pub fn new(settings: &Settings) -> Result<HttpConfig, ConfigError> {
         let listeners = settings.value("http.listeners");
-        let registry: Result<_, _> = listeners.list().iter().map(|text| listener(text)).collect();
+        let listeners: Result<Vec<_>, _> = listeners.list().iter().map(|text| listener(text)).collect();
+        let listeners = listeners.map_err(|reason| settings.refuse("http.listeners", reason))?;
+        let of = |service| listeners.iter().filter(|one| one.0 == service).map(|one| one.1.clone()).collect();
         Ok(HttpConfig {
-            registry: registry.map_err(|reason| settings.refuse("http.listeners", reason))?,
+            registry: of("registry"),
+            connect: of("connect"),
+            connect_config: settings.get("milena.connect.config").map(str::to_owned),
             allowed_origins: settings.value("milena.http.allowed.origins").list().to_vec(),
             max_connections: size(settings, "milena.http.max.connections"),
             max_request_bytes: size(settings, "milena.http.max.request.bytes"),
@@ -57,12 +65,13 @@ impl HttpConfig {
     }
 }
 
-fn listener(text: &str) -> Result<Endpoint, String> {
-    match text.split_once("://") {
-        Some((service, address)) if service.eq_ignore_ascii_case("registry") => Endpoint::parse(address),
-        Some((service, _)) => Err(format!("`{service}` is not a service; expected registry://host:port")),
-        None => Err(format!("`{text}` names no service; expected registry://host:port")),
-    }
+/// The service and its address.
+fn listener(text: &str) -> Result<(&'static str, Endpoint), String> {
+    const EXPECTED: &str = "expected registry://host:port or connect://host:port";
+    let (name, address) =
+        text.split_once("://").ok_or_else(|| format!("`{text}` names no service; {EXPECTED}"))?;
+    let service = ["registry", "connect"].into_iter().find(|service| service.eq_ignore_ascii_case(name));
+    Ok((service.ok_or_else(|| format!("`{name}` is not a service; {EXPECTED}"))?, Endpoint::parse(address)?))
 }
 
 /// An empty value is an error: a secret that was not filled in must not switch authentication off.

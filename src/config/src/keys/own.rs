@@ -6,7 +6,8 @@ use crate::key::{Key, Kind, key};
 
 /// The keys with type, default and check, in order of names.
 pub(super) static KEYS: &[Key] = &[
-    key("http.listeners", Kind::List, Text(""), Items).supported("The HTTP services to start, each with its address, such as registry://127.0.0.1:8081."),
+    key("http.listeners", Kind::List, Text(""), Items).supported("The HTTP services to start, each with its address, such as registry://127.0.0.1:8081 or connect://127.0.0.1:8083."),
+    key("milena.connect.config", Kind::Text, Null, Any).supported("The properties file of the Connect worker that http.listeners starts, with the keys of connect-distributed.properties."),
     key("milena.http.allowed.origins", Kind::List, Text(""), Items).supported("The origins of web pages that may make changes over HTTP, such as https://kafka.example.com."),
     key("milena.http.max.connections", Kind::Int, Text("4096"), AtLeast(1)).supported("The most open connections of an HTTP listener."),
     key("milena.http.max.request.bytes", Kind::Int, Text("4194304"), AtLeast(1)).supported("The largest body of an HTTP request."),
