@@ -74,13 +74,16 @@ impl Context {
     }
 }
 
+/// A task that is starting.
+pub type Opening<T> = BoxFuture<'static, Result<Box<T>>>;
+
 /// Starts a task.
 #[derive(Clone, Copy)]
 pub enum Open {
     /// Starts a task of a source connector.
-    Source(fn(Context) -> BoxFuture<'static, Result<Box<dyn Source>>>),
+    Source(fn(Context) -> Opening<dyn Source>),
     /// Starts a task of a sink connector.
-    Sink(fn(Context) -> BoxFuture<'static, Result<Box<dyn Sink>>>),
+    Sink(fn(Context) -> Opening<dyn Sink>),
 }
 
 /// A kind of connector that a worker can run.

@@ -10,7 +10,7 @@ mod schema;
 mod value;
 
 pub use config::{Config, Importance, Key, KeyType, Problem};
-pub use connector::{Batch, Context, Offsets, Open, Plugin, Sink, Source, SourceOffset};
+pub use connector::{Batch, Context, Offsets, Open, Opening, Plugin, Sink, Source, SourceOffset};
 pub use error::{Error, Result};
 pub use record::{Header, Origin, Record, SinkRecord};
 pub use schema::{DATE, DECIMAL, Field, Schema, TIME, TIMESTAMP, Type};
