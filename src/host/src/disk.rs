@@ -19,18 +19,18 @@ pub(crate) struct HostDisk {
     root: PathBuf,
     traits: Arc<DiskTraits>,
     groups: SyncGroups,
-    /// Blocking jobs also hold the lock, so the directory stays locked until they end.
-    lock: Arc<DirectoryLock>,
+    /// Blocking jobs also hold the lock, so the directory stays locked until they end. An attached one has none.
+    lock: Option<Arc<DirectoryLock>>,
 }
 
 impl HostDisk {
-    pub(crate) fn new(path: &str, lock: DirectoryLock) -> HostDisk {
+    pub(crate) fn new(path: &str, lock: Option<DirectoryLock>) -> HostDisk {
         HostDisk {
             shown: path.to_owned(),
             root: PathBuf::from(path),
             traits: Arc::new(DiskTraits::new()),
             groups: SyncGroups::new(Path::new(path)),
-            lock: Arc::new(lock),
+            lock: lock.map(Arc::new),
         }
     }
 

@@ -20,7 +20,21 @@ impl Storage for FileStorage {
         Box::pin(async move {
             let at = path.to_owned();
             let lock = jobs::ended(spawn_blocking(move || take(&at))).await?;
-            Ok(Arc::new(HostDisk::new(path, lock)) as Arc<dyn Disk>)
+            Ok(Arc::new(HostDisk::new(path, Some(lock))) as Arc<dyn Disk>)
+        })
+    }
+
+    fn attach<'a>(&'a self, path: &'a str, create: bool) -> BoxFuture<'a, io::Result<Arc<dyn Disk>>> {
+        Box::pin(async move {
+            if create {
+                let at = path.to_owned();
+                jobs::ended(spawn_blocking(move || create_durably(Path::new(&at)))).await.map_err(
+                    |error| {
+                        io::Error::new(error.kind(), format!("cannot create the directory {path}: {error}"))
+                    },
+                )?;
+            }
+            Ok(Arc::new(HostDisk::new(path, None)) as Arc<dyn Disk>)
         })
     }
 

@@ -20,6 +20,13 @@ pub trait Storage: Send + Sync + 'static {
     /// The entries of the directory at `path`, sorted by name; `None` if it does not exist. Unlike `mount`,
     /// this creates no lock file, so a directory that turns out to be unsuitable stays unchanged.
     fn peek<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<Option<Vec<Entry>>>>;
+    /// Gives access to a directory that other programs use too, without a lock. With `create`, a missing one is
+    /// created; otherwise the calls of the disk fail while it is missing. The default is `mount`, for a storage
+    /// that no other program sees.
+    fn attach<'a>(&'a self, path: &'a str, create: bool) -> BoxFuture<'a, Result<Arc<dyn Disk>>> {
+        let _ = create;
+        self.mount(path)
+    }
 }
 
 /// The mode for opening a file.
