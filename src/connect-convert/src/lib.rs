@@ -1,1 +1,21 @@
-//! Connect's converters, transforms and predicates.
+//! Connect's converters, transforms and predicates, under their Java class names.
+//!
+//! A [`Converter`] turns keys or values into bytes and back, a [`HeaderConverter`] does so for headers, and
+//! [`Transforms`] is the chain of one connector. [`classes`] lists all of them with their configuration keys.
+
+mod cache;
+mod catalogue;
+mod converter;
+mod java;
+mod json;
+mod model;
+mod transform;
+
+pub use catalogue::{Class, Role, classes, find_class};
+pub use converter::{Converter, DEFAULT_HEADER_CONVERTER, HeaderConverter};
+pub use java::{plain_text, to_java_string};
+pub use json::PlainJson;
+pub use transform::{TransformError, Transforms};
+
+/// The deepest nesting of a value or schema that is parsed.
+pub const MAX_DEPTH: usize = 200;

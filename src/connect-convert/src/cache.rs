@@ -1,0 +1,75 @@
+//! What was derived from a schema, found by the address of its `Arc`.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use milena_connect_api::{Result, Schema, Type, Value};
+
+/// The schemas of one cache take about this much memory at most.
+pub const CACHE_BYTES_MAX: usize = 16 << 20;
+
+/// Each entry holds its schema, so no other schema can get that address. The order of addresses has no effect.
+pub struct SchemaCache<T> {
+    entries: BTreeMap<usize, (Arc<Schema>, T)>,
+    newest: usize,
+    bytes: usize,
+}
+
+impl<T> Default for SchemaCache<T> {
+    fn default() -> SchemaCache<T> {
+        SchemaCache { entries: BTreeMap::new(), newest: 0, bytes: 0 }
+    }
+}
+
+impl<T> SchemaCache<T> {
+    /// The result of `derive` for this schema. An error is not kept.
+    pub fn get(&mut self, schema: &Arc<Schema>, derive: impl FnOnce() -> Result<T>) -> Result<&mut T> {
+        let mut address = Arc::as_ptr(schema).addr();
+        if !self.entries.contains_key(&address) {
+            // some sources build an equal schema for each record
+            if self.entries.get(&self.newest).is_some_and(|(newest, _)| newest == schema) {
+                address = self.newest;
+            } else {
+                let derived = derive()?;
+                let bytes = weight(schema);
+                if self.bytes + bytes > CACHE_BYTES_MAX {
+                    *self = SchemaCache::default();
+                }
+                self.bytes += bytes;
+                self.newest = address;
+                self.entries.insert(address, (schema.clone(), derived));
+            }
+        }
+        Ok(&mut self.entries.get_mut(&address).expect("found or inserted above").1)
+    }
+}
+
+/// About the bytes that a schema takes, with shared parts counted for each use.
+pub fn weight(schema: &Schema) -> usize {
+    let texts = schema.name.iter().chain(&schema.doc).map(String::len);
+    let parameters = schema.parameters.iter().map(|(name, value)| name.len() + value.len());
+    let children = match &schema.kind {
+        Type::Array(items) => weight(items),
+        Type::Map(keys, values) => weight(keys) + weight(values),
+        Type::Struct(fields) => fields.iter().map(|field| field.name.len() + weight(&field.schema)).sum(),
+        _ => 0,
+    };
+    size_of::<Schema>()
+        + schema.default.as_ref().map_or(0, value_weight)
+        + texts.chain(parameters).sum::<usize>()
+        + children
+}
+
+/// About the bytes that a value takes.
+pub fn value_weight(value: &Value) -> usize {
+    let inner = match value {
+        Value::String(text) => text.len(),
+        Value::Bytes(bytes) => bytes.len(),
+        Value::Array(values) | Value::Struct(values) => values.iter().map(value_weight).sum(),
+        Value::Map(entries) => {
+            entries.iter().map(|(key, value)| value_weight(key) + value_weight(value)).sum()
+        }
+        _ => 0,
+    };
+    size_of::<Value>() + inner
+}

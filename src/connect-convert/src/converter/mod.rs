@@ -1,0 +1,189 @@
+//! Converters by their class names.
+
+mod header;
+mod json;
+mod simple;
+
+use bytes::Bytes;
+use json::JsonConverter;
+use milena_connect_api::{Config, Data, Error, Key, Problem, Result, Type};
+use milena_runtime::Runtime;
+use simple::SimpleConverter;
+
+use crate::catalogue::{Class, Role, checked, is_named};
+
+/// The class of `header.converter` unless a configuration names another.
+pub const DEFAULT_HEADER_CONVERTER: &str = "org.apache.kafka.connect.storage.SimpleHeaderConverter";
+
+enum Format {
+    Simple(Type),
+    Json,
+    HeaderText,
+}
+
+static FORMATS: [(&str, Format); 10] = [
+    ("org.apache.kafka.connect.converters.BooleanConverter", Format::Simple(Type::Boolean)),
+    ("org.apache.kafka.connect.converters.ByteArrayConverter", Format::Simple(Type::Bytes)),
+    ("org.apache.kafka.connect.converters.DoubleConverter", Format::Simple(Type::Float64)),
+    ("org.apache.kafka.connect.converters.FloatConverter", Format::Simple(Type::Float32)),
+    ("org.apache.kafka.connect.converters.IntegerConverter", Format::Simple(Type::Int32)),
+    ("org.apache.kafka.connect.converters.LongConverter", Format::Simple(Type::Int64)),
+    ("org.apache.kafka.connect.converters.ShortConverter", Format::Simple(Type::Int16)),
+    ("org.apache.kafka.connect.json.JsonConverter", Format::Json),
+    (DEFAULT_HEADER_CONVERTER, Format::HeaderText),
+    ("org.apache.kafka.connect.storage.StringConverter", Format::Simple(Type::String)),
+];
+
+impl Format {
+    fn keys(&self) -> Vec<Key> {
+        match self {
+            Format::Simple(Type::String) => simple::STRING_KEYS.to_vec(),
+            Format::Simple(_) | Format::HeaderText => Vec::new(),
+            Format::Json => json::KEYS.to_vec(),
+        }
+    }
+
+    fn has(&self, role: Role) -> bool {
+        match self {
+            Format::HeaderText => role == Role::HeaderConverter,
+            _ => true,
+        }
+    }
+}
+
+pub fn classes() -> impl Iterator<Item = Class> {
+    [Role::Converter, Role::HeaderConverter].into_iter().flat_map(|role| {
+        let formats = FORMATS.iter().filter(move |(_, format)| format.has(role));
+        formats.map(move |(name, format)| Class { name: (*name).to_owned(), role, keys: format.keys() })
+    })
+}
+
+/// A converter that needs no registry.
+enum Local {
+    Simple(SimpleConverter),
+    Json(Box<JsonConverter>),
+    HeaderText,
+}
+
+impl Local {
+    fn encode(&mut self, data: &Data) -> Result<Option<Bytes>> {
+        match self {
+            Local::Simple(converter) => converter.encode(data),
+            Local::Json(converter) => converter.encode(data),
+            Local::HeaderText => header::encode(data),
+        }
+    }
+
+    fn decode(&mut self, bytes: Option<Bytes>) -> Result<Data> {
+        match self {
+            Local::Simple(converter) => converter.decode(bytes),
+            Local::Json(converter) => converter.decode(bytes),
+            Local::HeaderText => Ok(header::decode(bytes)),
+        }
+    }
+}
+
+/// Builds the converter that `key` names, from the keys that start with `prefix`.
+fn build(
+    role: Role,
+    (key, class): (&str, &str),
+    config: &Config,
+    prefix: &str,
+) -> std::result::Result<(&'static str, Local), Vec<Problem>> {
+    let Some((name, format)) =
+        FORMATS.iter().find(|(name, format)| format.has(role) && is_named(name, class))
+    else {
+        return Err(vec![Problem::invalid(key, class, format!("Class {class} could not be found."))]);
+    };
+    let own = checked(config, prefix, &format.keys())?;
+    let built = match format {
+        Format::Simple(kind) => Ok(Local::Simple(SimpleConverter::new(kind.clone(), &own))),
+        Format::Json => JsonConverter::new(&own).map(|converter| Local::Json(Box::new(converter))),
+        Format::HeaderText => Ok(Local::HeaderText),
+    };
+    Ok((name, built.map_err(|invalid| vec![invalid.problem(config, prefix)])?))
+}
+
+fn problems(role: Role, key: &str, config: &Config) -> Vec<Problem> {
+    let built = config.get(key).map(|class| build(role, (key, class), config, &format!("{key}.")));
+    built.and_then(|built| built.err()).unwrap_or_default()
+}
+
+pub fn fatal(problems: Vec<Problem>) -> Error {
+    Error::Fatal(problems.into_iter().map(|problem| problem.message).collect::<Vec<_>>().join("; "))
+}
+
+/// Turns the keys or the values of one task into bytes and back.
+pub struct Converter {
+    class: &'static str,
+    inner: Local,
+}
+
+impl Converter {
+    /// `config` has the converter's keys without a prefix. Fails with `Error::Fatal` if the class is unknown or
+    /// a key is wrong. It does no I/O.
+    pub fn new(_runtime: &Runtime, class: &str, config: &Config, is_key: bool) -> Result<Converter> {
+        let key = if is_key { "key.converter" } else { "value.converter" };
+        let (class, inner) = build(Role::Converter, (key, class), config, "").map_err(fatal)?;
+        Ok(Converter { class, inner })
+    }
+
+    /// What is wrong with `key.converter`, `value.converter`, `header.converter` and their keys in a connector's
+    /// or worker's configuration. Those that it does not name are not checked.
+    pub fn problems(config: &Config) -> Vec<Problem> {
+        let roles = [
+            (Role::Converter, "key.converter"),
+            (Role::Converter, "value.converter"),
+            (Role::HeaderConverter, "header.converter"),
+        ];
+        roles.into_iter().flat_map(|(role, key)| problems(role, key, config)).collect()
+    }
+
+    /// The full name of its class.
+    pub fn class(&self) -> &'static str {
+        self.class
+    }
+
+    /// The bytes of a key or value. A format with a registry registers the schema first.
+    ///
+    /// Fails with `Error::Retriable` if the registry is unavailable, and with `Error::Data` if the format or the
+    /// registry refuses the data. The converter stays usable after both.
+    pub async fn encode(&mut self, _topic: &str, data: &Data) -> Result<Option<Bytes>> {
+        self.inner.encode(data)
+    }
+
+    /// The key or value in `bytes`. It fails like [`Converter::encode`].
+    pub async fn decode(&mut self, _topic: &str, bytes: Option<Bytes>) -> Result<Data> {
+        self.inner.decode(bytes)
+    }
+}
+
+/// Turns the values of headers into bytes and back.
+pub struct HeaderConverter {
+    class: &'static str,
+    inner: Local,
+}
+
+impl HeaderConverter {
+    /// Like [`Converter::new`]. The formats with a registry are not header converters.
+    pub fn new(class: &str, config: &Config) -> Result<HeaderConverter> {
+        let (class, inner) =
+            build(Role::HeaderConverter, ("header.converter", class), config, "").map_err(fatal)?;
+        Ok(HeaderConverter { class, inner })
+    }
+
+    /// The full name of its class.
+    pub fn class(&self) -> &'static str {
+        self.class
+    }
+
+    /// The bytes of a header's value. Fails with `Error::Data` if the format cannot hold it.
+    pub fn encode(&mut self, data: &Data) -> Result<Option<Bytes>> {
+        self.inner.encode(data)
+    }
+
+    /// The value in `bytes`. Fails with `Error::Data` if they are not in the format.
+    pub fn decode(&mut self, bytes: Option<Bytes>) -> Result<Data> {
+        self.inner.decode(bytes)
+    }
+}

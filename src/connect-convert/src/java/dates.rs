@@ -1,0 +1,283 @@
+//! The patterns of Java's `SimpleDateFormat`, in UTC and English. Like Java, it uses the Julian calendar before
+//! 15 October 1582, and parses leniently: 32 January is 1 February.
+
+use std::fmt::Write;
+
+use crate::model::DAY_MS;
+
+const MONTHS: [&str; 12] = [
+    "January",
+    "February",
+    "March",
+    "April",
+    "May",
+    "June",
+    "July",
+    "August",
+    "September",
+    "October",
+    "November",
+    "December",
+];
+const WEEKDAYS: [&str; 7] = ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
+/// Names that stand for one offset in Java, with the offset in hours. A name comes before its own prefixes.
+const ZONES: [(&str, i64); 12] = [
+    ("UTC", 0),
+    ("GMT", 0),
+    ("CEST", 2),
+    ("CET", 1),
+    ("EST", -5),
+    ("EDT", -4),
+    ("CST", -6),
+    ("CDT", -5),
+    ("MST", -7),
+    ("MDT", -6),
+    ("PST", -8),
+    ("PDT", -7),
+];
+const LETTERS: &str = "GyYMLwWDdFEuaHkKhmsSzZX";
+/// 15 October 1582 in days since 1970.
+const FIRST_GREGORIAN_DAY: i64 = -141_427;
+const JULIAN_DAY_OF_1970: i64 = 2_440_588;
+
+#[derive(Clone, Debug)]
+enum Part {
+    Literal(char),
+    /// A letter and how often it is repeated.
+    Field(char, usize),
+}
+
+#[derive(Clone, Debug)]
+pub struct DatePattern(Vec<Part>);
+
+impl DatePattern {
+    pub fn new(pattern: &str) -> Result<DatePattern, String> {
+        let (mut parts, mut quoted) = (Vec::new(), false);
+        let mut rest = pattern.chars().peekable();
+        while let Some(next) = rest.next() {
+            if next == '\'' && rest.next_if_eq(&'\'').is_none() {
+                quoted = !quoted;
+            } else if quoted || !next.is_ascii_alphabetic() {
+                parts.push(Part::Literal(next));
+            } else {
+                let count = 1 + std::iter::from_fn(|| rest.next_if_eq(&next)).count();
+                if !LETTERS.contains(next) || (next == 'X' && count > 3) || count > 100 {
+                    return Err(format!(
+                        "`{}` is not part of a date pattern",
+                        next.to_string().repeat(count)
+                    ));
+                }
+                parts.push(Part::Field(next, count));
+            }
+        }
+        if quoted { Err("a quote in the date pattern is not closed".into()) } else { Ok(DatePattern(parts)) }
+    }
+
+    pub fn format(&self, millis: i64) -> String {
+        let mut text = String::new();
+        for part in &self.0 {
+            match *part {
+                Part::Literal(literal) => text.push(literal),
+                Part::Field(letter, count) => format_field(&mut text, letter, count, millis),
+            }
+        }
+        text
+    }
+
+    /// Milliseconds since 1970. Like Java, it ignores what follows the pattern.
+    pub fn parse(&self, mut text: &str) -> Option<i64> {
+        let mut parsed = Parsed { year: 1970, month: 1, day: 1, ..Parsed::default() };
+        for (index, part) in self.0.iter().enumerate() {
+            match *part {
+                Part::Literal(literal) => text = text.strip_prefix(literal)?,
+                Part::Field(letter, count) => {
+                    let is_adjacent = matches!(self.0.get(index + 1), Some(&Part::Field(next, count)) if is_number(next, count));
+                    text = text.trim_start_matches([' ', '\t']);
+                    parsed.read(&mut text, letter, count, is_adjacent)?;
+                }
+            }
+        }
+        parsed.millis()
+    }
+}
+
+fn is_number(letter: char, count: usize) -> bool {
+    if "ML".contains(letter) { count < 3 } else { !"GEazZX".contains(letter) }
+}
+
+fn format_field(text: &mut String, letter: char, count: usize, millis: i64) {
+    let (days, time) = (millis.div_euclid(DAY_MS), millis.rem_euclid(DAY_MS));
+    let ((year, month, day), hour) = (civil(days), time / 3_600_000);
+    let name = |name: &'static str| if count >= 4 { name } else { &name[..3] };
+    let of_era = |year: i64| {
+        let year = if year > 0 { year } else { 1 - year };
+        if count == 2 { year % 100 } else { year }
+    };
+    // weeks start on Sunday, and belong to the year of their Saturday
+    let saturday = days + 6 - weekday(days);
+    let number = match letter {
+        'G' => return text.push_str(if year > 0 { "AD" } else { "BC" }),
+        'M' | 'L' if count >= 3 => return text.push_str(name(MONTHS[month as usize - 1])),
+        'E' => return text.push_str(name(WEEKDAYS[weekday(days) as usize])),
+        'a' => return text.push_str(if hour < 12 { "AM" } else { "PM" }),
+        'z' => return text.push_str(if count >= 4 { "Coordinated Universal Time" } else { "UTC" }),
+        'Z' => return text.push_str("+0000"),
+        'X' => return text.push('Z'),
+        'y' => of_era(year),
+        'Y' => of_era(civil(saturday).0),
+        'M' | 'L' => month,
+        'w' => (saturday - epoch_days(civil(saturday).0, 1, 1)) / 7 + 1,
+        'W' => (day + 5 - weekday(days)) / 7 + 1,
+        'D' => days - epoch_days(year, 1, 1) + 1,
+        'd' => day,
+        'F' => (day - 1) / 7 + 1,
+        'u' => (weekday(days) + 6) % 7 + 1,
+        'H' => hour,
+        'k' => (hour + 23) % 24 + 1,
+        'K' => hour % 12,
+        'h' => (hour + 11) % 12 + 1,
+        'm' => time / 60_000 % 60,
+        's' => time / 1000 % 60,
+        _ => time % 1000,
+    };
+    let _ = write!(text, "{number:0count$}");
+}
+
+#[derive(Default)]
+struct Parsed {
+    year: i64,
+    is_bc: bool,
+    month: i64,
+    day: i64,
+    /// The year is that of the week.
+    by_week: bool,
+    week: Option<i64>,
+    weekday: i64,
+    hour_of_day: Option<i64>,
+    /// From the hour of the half day and AM or PM.
+    hour: i64,
+    millis: i64,
+}
+
+impl Parsed {
+    fn read(&mut self, text: &mut &str, letter: char, count: usize, is_adjacent: bool) -> Option<()> {
+        if !is_number(letter, count) {
+            match letter {
+                'G' => self.is_bc = take_name(text, &["AD", "BC"])? == 1,
+                'E' => self.weekday = take_name(text, &WEEKDAYS)?,
+                'a' => self.hour += 12 * take_name(text, &["AM", "PM"])?,
+                'M' | 'L' => self.month = take_name(text, &MONTHS)? + 1,
+                _ => self.millis -= take_zone(text, letter, count)? * 60_000,
+            }
+            return Some(());
+        }
+        let before = text.len();
+        let number = take_number(text, if is_adjacent { count } else { usize::MAX })?;
+        match letter {
+            'y' | 'Y' => {
+                // Java's window moves with the clock; a fixed one gives each record one result
+                let is_short = count <= 2 && before - text.len() == 2 && number >= 0;
+                self.year = if is_short { 1950 + (number + 50) % 100 } else { number };
+                self.by_week = letter == 'Y';
+            }
+            'M' | 'L' => self.month = number,
+            'd' => self.day = number,
+            'D' => (self.month, self.day) = (1, number),
+            'w' => self.week = Some(number),
+            'u' => self.weekday = number.rem_euclid(7),
+            'H' => self.hour_of_day = Some(number),
+            'k' => self.hour_of_day = Some(if number == 24 { 0 } else { number }),
+            'K' => self.hour += number,
+            'h' => self.hour += if number == 12 { 0 } else { number },
+            'm' => self.millis += number * 60_000,
+            's' => self.millis += number * 1000,
+            'S' => self.millis += number,
+            _ => return None,
+        }
+        Some(())
+    }
+
+    fn millis(&self) -> Option<i64> {
+        let year = if self.is_bc { 1 - self.year } else { self.year };
+        let days = if self.by_week || self.week.is_some() {
+            let new_year = epoch_days(year, 1, 1);
+            new_year - weekday(new_year) + (self.week.unwrap_or(1) - 1) * 7 + self.weekday
+        } else {
+            epoch_days(year + (self.month - 1).div_euclid(12), (self.month - 1).rem_euclid(12) + 1, self.day)
+        };
+        days.checked_mul(DAY_MS)?.checked_add(self.hour_of_day.unwrap_or(self.hour) * 3_600_000 + self.millis)
+    }
+}
+
+fn take_number(text: &mut &str, most: usize) -> Option<i64> {
+    let sign = usize::from(text.starts_with('-'));
+    let length = (sign + text.bytes().skip(sign).take_while(u8::is_ascii_digit).count()).min(most);
+    let (digits, rest) = text.split_at(length);
+    *text = rest;
+    digits.parse::<i32>().ok().map(i64::from)
+}
+
+fn take_prefix(text: &mut &str, prefix: &str) -> bool {
+    let found = text.split_at_checked(prefix.len()).filter(|(start, _)| start.eq_ignore_ascii_case(prefix));
+    found.map(|(_, rest)| *text = rest).is_some()
+}
+
+/// The position of the name that `text` starts with, in full or with its first three letters.
+fn take_name(text: &mut &str, names: &[&str]) -> Option<i64> {
+    let position = names
+        .iter()
+        .position(|name| take_prefix(text, name) || take_prefix(text, name.get(..3).unwrap_or(name)));
+    position.map(|position| position as i64)
+}
+
+/// The offset from UTC in minutes.
+fn take_zone(text: &mut &str, letter: char, count: usize) -> Option<i64> {
+    let mut has_colon = letter == 'X' && count == 3;
+    if letter == 'X' && take_prefix(text, "Z") {
+        return Some(0);
+    }
+    if letter != 'X' && !text.starts_with(['+', '-']) {
+        let (name, hours) = ZONES.iter().find(|(name, _)| take_prefix(text, name))?;
+        if *name != "GMT" || !text.starts_with(['+', '-']) {
+            return Some(hours * 60);
+        }
+        has_colon = true;
+    }
+    let sign = if take_prefix(text, "-") { -1 } else { take_prefix(text, "+").then_some(1)? };
+    let hours = take_number(text, 2).filter(|hours| (0..24).contains(hours))?;
+    if letter == 'X' && count == 1 {
+        return Some(sign * hours * 60);
+    }
+    if has_colon && !take_prefix(text, ":") {
+        return None;
+    }
+    Some(sign * (hours * 60 + take_number(text, 2).filter(|minutes| (0..60).contains(minutes))?))
+}
+
+/// 0 is Sunday.
+fn weekday(days: i64) -> i64 {
+    (days + 4).rem_euclid(7)
+}
+
+/// Year, month and day of a day since 1970. Both directions count years from March, so the leap day comes last.
+fn civil(days: i64) -> (i64, i64, i64) {
+    let julian_day = days + JULIAN_DAY_OF_1970;
+    let (centuries, in_century) = if days >= FIRST_GREGORIAN_DAY {
+        let centuries = (4 * (julian_day + 32_044) + 3) / 146_097;
+        (centuries, julian_day + 32_044 - 146_097 * centuries / 4)
+    } else {
+        (0, julian_day + 32_082)
+    };
+    let years = (4 * in_century + 3).div_euclid(1461);
+    let in_year = in_century - (1461 * years).div_euclid(4);
+    let month = (5 * in_year + 2) / 153;
+    let year = 100 * centuries + years - 4800 + month / 10;
+    (year, month + 3 - 12 * (month / 10), in_year - (153 * month + 2) / 5 + 1)
+}
+
+fn epoch_days(year: i64, month: i64, day: i64) -> i64 {
+    let (years, month) = if month < 3 { (year + 4799, month + 9) } else { (year + 4800, month - 3) };
+    let base = day + (153 * month + 2) / 5 + 365 * years + years.div_euclid(4) - JULIAN_DAY_OF_1970;
+    let gregorian = base - years.div_euclid(100) + years.div_euclid(400) - 32_045;
+    if gregorian >= FIRST_GREGORIAN_DAY { gregorian } else { base - 32_083 }
+}

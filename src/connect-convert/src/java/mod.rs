@@ -1,0 +1,13 @@
+//! Java's ways to print and parse numbers, dates and values, which Connect's formats expose.
+
+mod dates;
+mod decimal;
+mod float;
+mod pattern;
+mod text;
+
+pub use dates::DatePattern;
+pub use decimal::Decimal;
+pub use float::Float;
+pub use pattern::{Pattern, Replacement};
+pub use text::{ISO_DATE, ISO_TIME, ISO_TIMESTAMP, iso_text, plain_text, to_java_string};

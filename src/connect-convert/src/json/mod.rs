@@ -1,0 +1,41 @@
+//! JSON: a document that keeps the order of keys and the digits of numbers, and Connect's values in it.
+
+mod document;
+mod parse;
+mod read;
+mod tokens;
+mod write;
+
+pub use document::Json;
+use milena_connect_api::{Data, Result, Value};
+pub use parse::Parser;
+pub use read::Reader;
+pub use write::{Plan, Style, schemaless as write_schemaless};
+
+use crate::cache::SchemaCache;
+
+/// Values as JSON without an envelope, for connectors that read or write JSON themselves.
+#[derive(Default)]
+pub struct PlainJson {
+    plans: SchemaCache<Plan>,
+}
+
+impl PlainJson {
+    /// Appends one line of JSON without a line break. Decimals are numbers, and null stays null.
+    /// Fails with `Error::Data` if the value does not fit its schema.
+    pub fn write(&mut self, data: &Data, out: &mut Vec<u8>) -> Result<()> {
+        let style = Style { numeric_decimals: true, null_as_default: false };
+        match &data.schema {
+            Some(schema) if data.value != Value::Null => {
+                self.plans.get(schema, || Ok(Plan::new(schema, style)))?.write(&data.value, out)
+            }
+            _ => write::schemaless(&data.value, out),
+        }
+    }
+
+    /// A value without a schema: objects become maps, and numbers `Int64` or `Float64`.
+    /// Fails with `Error::Data` if `text` is not one JSON value, or has an integer that needs more than 64 bits.
+    pub fn read(text: &str) -> Result<Value> {
+        read::schemaless(&Json::parse(text)?)
+    }
+}

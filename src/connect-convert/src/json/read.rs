@@ -1,0 +1,141 @@
+//! Turns a document into a value. Kafka reads a value of the wrong type as 0 or null; here it is an error.
+
+use std::str::FromStr;
+
+use base64::alphabet::STANDARD;
+use base64::engine::{DecodePaddingMode, Engine, GeneralPurpose, GeneralPurposeConfig};
+use milena_connect_api::{Error, Result, Schema, Type, Value};
+
+use super::Json;
+use crate::cache::value_weight;
+use crate::java::Decimal;
+use crate::model::{Budget, Logical, in_field, integer_as, mismatch, refuse, type_name};
+
+const BASE64: GeneralPurpose = GeneralPurpose::new(
+    &STANDARD,
+    GeneralPurposeConfig::new()
+        .with_decode_padding_mode(DecodePaddingMode::Indifferent)
+        .with_decode_allow_trailing_bits(true),
+);
+
+/// Reads one record.
+pub struct Reader {
+    null_as_default: bool,
+    budget: Budget,
+}
+
+impl Reader {
+    pub fn new(null_as_default: bool) -> Reader {
+        Reader { null_as_default, budget: Budget::default() }
+    }
+
+    pub fn read(&mut self, schema: Option<&Schema>, json: &Json) -> Result<Value> {
+        schema.map_or_else(|| schemaless(json), |schema| self.value(schema, json))
+    }
+
+    fn value(&mut self, schema: &Schema, json: &Json) -> Result<Value> {
+        Ok(match (&schema.kind, json) {
+            (_, Json::Null) => self.null(schema)?,
+            (Type::Array(of), Json::Array(items)) => {
+                Value::Array(items.iter().map(|item| self.value(of, item)).collect::<Result<_>>()?)
+            }
+            (Type::Map(keys, of), Json::Object(members)) if keys.kind == Type::String => {
+                let entries = members
+                    .iter()
+                    .map(|(key, value)| Ok((Value::String(key.to_string()), self.value(of, value)?)));
+                Value::Map(entries.collect::<Result<_>>()?)
+            }
+            (Type::Map(keys, of), Json::Array(pairs)) if keys.kind != Type::String => {
+                let entries = pairs.iter().map(|pair| match pair {
+                    Json::Array(pair) if pair.len() == 2 => {
+                        Ok((self.value(keys, &pair[0])?, self.value(of, &pair[1])?))
+                    }
+                    _ => refuse!("an entry of a map is not an array of key and value"),
+                });
+                Value::Map(entries.collect::<Result<_>>()?)
+            }
+            (Type::Struct(fields), Json::Object(_)) => {
+                let (mut find, mut values) = (json.finder(), Vec::with_capacity(fields.len()));
+                for (position, field) in fields.iter().enumerate() {
+                    let json = find(position, &field.name).unwrap_or(&Json::Null);
+                    values
+                        .push(self.value(&field.schema, json).map_err(|error| in_field(&field.name, error))?);
+                }
+                Value::Struct(values)
+            }
+            _ => primitive(schema, json)?,
+        })
+    }
+
+    /// The value of a null or missing field. It takes memory that the record's size does not limit.
+    pub fn null(&mut self, schema: &Schema) -> Result<Value> {
+        let value = match &schema.default {
+            Some(default) if self.null_as_default => default,
+            _ if schema.optional => &Value::Null,
+            _ => return Err(mismatch(&schema.kind, &Value::Null)),
+        };
+        self.budget.spend(value_weight(value))?;
+        Ok(value.clone())
+    }
+}
+
+pub fn primitive(schema: &Schema, json: &Json) -> Result<Value> {
+    let wrong = || {
+        Error::Data(format!("the schema says {}, but the JSON is {}", type_name(&schema.kind), json.kind()))
+    };
+    Ok(match (&schema.kind, json) {
+        (Type::String, Json::String(text)) => Value::String(text.to_string()),
+        (Type::Boolean, Json::Boolean(flag)) => Value::Boolean(*flag),
+        (Type::Int8 | Type::Int16 | Type::Int32 | Type::Int64, Json::Number(digits)) => {
+            match digits.parse().ok().or_else(|| Decimal::parse(digits)?.exact_integer()) {
+                Some(number) => integer_as(&schema.kind, number)?,
+                None => refuse!("the number does not fit into {}", type_name(&schema.kind)),
+            }
+        }
+        (Type::Float32, _) => Value::Float32(float(json).ok_or_else(wrong)?),
+        (Type::Float64, _) => Value::Float64(float(json).ok_or_else(wrong)?),
+        (Type::Bytes, Json::String(text)) => match BASE64.decode(text.as_bytes()) {
+            Ok(bytes) => Value::Bytes(bytes.into()),
+            Err(_) => refuse!("the bytes are not in base64"),
+        },
+        (Type::Bytes, Json::Number(digits)) => match (Logical::of(schema), Decimal::parse(digits)) {
+            (Some(Logical::Decimal(scale)), Some(decimal)) => {
+                Value::Bytes(decimal.rescaled(scale)?.to_bytes())
+            }
+            _ => return Err(wrong()),
+        },
+        _ => return Err(wrong()),
+    })
+}
+
+fn float<T: FromStr>(json: &Json) -> Option<T> {
+    match json {
+        Json::Number(digits) => digits.parse().ok(),
+        Json::String(word) if matches!(&**word, "NaN" | "Infinity" | "-Infinity") => word.parse().ok(),
+        _ => None,
+    }
+}
+
+pub fn schemaless(json: &Json) -> Result<Value> {
+    Ok(match json {
+        Json::Null => Value::Null,
+        Json::Boolean(flag) => Value::Boolean(*flag),
+        Json::String(text) => Value::String(text.to_string()),
+        Json::Number(digits) => match (digits.parse(), float(json)) {
+            (Ok(number), _) => Value::Int64(number),
+            (_, Some(number)) if digits.contains(['.', 'e', 'E']) => Value::Float64(number),
+            _ => refuse!("an integer does not fit into int64"),
+        },
+        Json::Array(items) => Value::Array(items.iter().map(schemaless).collect::<Result<_>>()?),
+        Json::Object(members) => {
+            let mut entries = Vec::with_capacity(members.len());
+            for (name, value) in members {
+                entries.push((
+                    Value::String(name.to_string()),
+                    schemaless(value).map_err(|error| in_field(name, error))?,
+                ));
+            }
+            Value::Map(entries)
+        }
+    })
+}

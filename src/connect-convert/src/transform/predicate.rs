@@ -1,0 +1,65 @@
+//! The predicates that select the records of a transform.
+
+use milena_connect_api::{Config, Key, KeyType, Record, Value};
+
+use super::{Checked, named};
+use crate::catalogue::{Class, Invalid, Role, checked};
+use crate::java::Pattern;
+
+#[derive(Clone)]
+pub enum Predicate {
+    HasHeaderKey(String),
+    RecordIsTombstone,
+    TopicNameMatches(Pattern),
+}
+
+type Build = fn(&Config) -> Result<Predicate, Invalid>;
+
+const DEFINITIONS: &[(&str, &[Key], Build)] = &[
+    (
+        "org.apache.kafka.connect.transforms.predicates.HasHeaderKey",
+        &[Key::required("name", KeyType::String, "The name of the header.")],
+        |config| Ok(Predicate::HasHeaderKey(non_empty(config, "name")?.to_owned())),
+    ),
+    ("org.apache.kafka.connect.transforms.predicates.RecordIsTombstone", &[], |_| {
+        Ok(Predicate::RecordIsTombstone)
+    }),
+    (
+        "org.apache.kafka.connect.transforms.predicates.TopicNameMatches",
+        &[Key::required("pattern", KeyType::String, "A regular expression for the whole name of the topic.")],
+        |config| {
+            let pattern = Pattern::new(non_empty(config, "pattern")?);
+            Ok(Predicate::TopicNameMatches(pattern.map_err(|reason| Invalid::new("pattern", reason))?))
+        },
+    ),
+];
+
+pub fn non_empty<'a>(config: &'a Config, key: &'static str) -> Result<&'a str, Invalid> {
+    config
+        .get(key)
+        .filter(|value| !value.is_empty())
+        .ok_or_else(|| Invalid::new(key, "String must be non-empty"))
+}
+
+pub fn classes() -> impl Iterator<Item = Class> {
+    (DEFINITIONS.iter()).map(|(name, keys, _)| Class {
+        name: (*name).to_owned(),
+        role: Role::Predicate,
+        keys: keys.to_vec(),
+    })
+}
+
+impl Predicate {
+    pub fn new(config: &Config, prefix: &str) -> Checked<Predicate> {
+        let (_, keys, build) = named(config, prefix, DEFINITIONS, |definition| definition.0)?;
+        build(&checked(config, prefix, keys)?).map_err(|invalid| vec![invalid.problem(config, prefix)])
+    }
+
+    pub fn test(&self, record: &Record) -> bool {
+        match self {
+            Predicate::HasHeaderKey(name) => record.headers.iter().any(|header| header.name == *name),
+            Predicate::RecordIsTombstone => matches!(record.value.value, Value::Null),
+            Predicate::TopicNameMatches(pattern) => pattern.matches(&record.topic),
+        }
+    }
+}
