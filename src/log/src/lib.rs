@@ -67,6 +67,7 @@ pub mod checkpoint;
 pub mod clean;
 mod close;
 mod commit;
+mod compacted_transactions;
 mod config;
 pub mod copied;
 mod create;

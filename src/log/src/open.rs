@@ -107,12 +107,14 @@ impl Log {
         let is_clean = topic_id.is_some() && points.was_closed_cleanly(dir);
         // no recovery point is known for a log that was copied here by hand, or whose checkpoint was deleted
         let is_known = recovery_point > Offset::ZERO;
+        let cleaned_to = points.cleaned().get(dir).unwrap_or(Offset::ZERO);
         let no_loss_below = match is_known || !is_clean {
             // the cleaner syncs what it cleaned before it writes its checkpoint
-            true => points.cleaned().get(dir).unwrap_or(Offset::ZERO).max(recovery_point),
+            true => cleaned_to.max(recovery_point),
             false => OFFSET_MAX,
         };
-        let opener = Opener { disk, dir, config, now, how: Open::Write, recovery_point, no_loss_below };
+        let opener =
+            Opener { disk, dir, config, now, how: Open::Write, recovery_point, no_loss_below, cleaned_to };
         let found = match topic_id {
             Some(_) => opener.find_served(&bases, start, is_clean).await,
             None => opener.scan_all(&bases, Findings::default()).await.map(|found| (found, Vec::new())),
@@ -159,7 +161,16 @@ impl Log {
         let io = |what| failed(dir, what);
         let bases = list(disk, dir, SegmentFile::Log).await.map_err(io("listing its directory failed"))?;
         let (now, how, recovery_point) = (Timestamp::NONE, Open::Read, Offset::ZERO);
-        let opener = Opener { disk, dir, config, now, how, recovery_point, no_loss_below: recovery_point };
+        let opener = Opener {
+            disk,
+            dir,
+            config,
+            now,
+            how,
+            recovery_point,
+            no_loss_below: recovery_point,
+            cleaned_to: Offset::ZERO,
+        };
         let mut found =
             opener.scan_all(&bases, Findings::default()).await.map_err(io("reading its segments failed"))?;
         let Some(active) = found.segments.pop() else { return Ok(None) };
@@ -220,6 +231,8 @@ pub(crate) struct Opener<'a> {
     pub recovery_point: Offset,
     /// Missing offsets between segments below this offset were removed by the cleaner, not lost in a crash.
     pub no_loss_below: Offset,
+    /// The cleaner checkpoint; 0 if the log has none.
+    pub cleaned_to: Offset,
 }
 
 impl Opener<'_> {

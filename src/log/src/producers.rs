@@ -143,6 +143,14 @@ impl Producers {
         self.check_invariants();
     }
 
+    /// Ends the producer's open transaction without a marker, because none of its batches is left.
+    pub(crate) fn forget_transaction(&mut self, producer_id: ProducerId) {
+        if let Some(entry) = self.entries.get_mut(&producer_id) {
+            entry.forget_transaction();
+        }
+        Arc::make_mut(&mut self.transactions).retain(|id| id != producer_id);
+    }
+
     /// Removes producers without an open transaction that have not appended for `expiration_ms`.
     ///
     /// This uses the node's clock. Kafka uses the timestamp of the newest batch, so it removes a producer of

@@ -20,9 +20,9 @@ use crate::recovery::{Cut, Fault, ScannedSegment, UnscannedSegment, trusted_segm
 use crate::reindex::Kept;
 use crate::scan::{CHUNK, Scan, Step};
 use crate::segment::{Segment, SegmentIndex};
-use crate::snapshots;
 use crate::txn_index::{AbortedTxn, TxnIndex};
 use crate::unexpected_files::set_aside;
+use crate::{compacted_transactions, snapshots};
 
 /// What was found in a log when it was opened.
 #[derive(Default)]
@@ -120,6 +120,7 @@ impl Opener<'_> {
                 snapshots::newest(self.disk, self.dir, &mut found.snapshots, (start, first), self.now)
                     .await?;
             found.producers = producers;
+            self.forget_compacted_transactions(known, &mut found).await?;
             self.update_producers(known, &mut found).await?;
         } else {
             self.restore_deleted_producers(bases, &mut found).await?;
@@ -146,7 +147,15 @@ impl Opener<'_> {
             // write it again, like all data above the recovery point
             found.states.push((first, found.producers.clone()));
         }
-        Ok(())
+        self.forget_compacted_transactions(first, found).await
+    }
+
+    /// Corrects the producers, which come from the snapshot at `at`.
+    async fn forget_compacted_transactions(&self, at: Offset, found: &mut Findings) -> io::Result<()> {
+        if !self.config.compacted {
+            return Ok(());
+        }
+        compacted_transactions::forget(&mut found.producers, at, &found.segments, self.cleaned_to).await
     }
 
     /// Adopts the active segment of a cleanly closed log. Returns false if the segment must be read.

@@ -15,7 +15,7 @@ use crate::index::{BatchShape, IndexBuilder};
 use crate::producers::{ProducerBatch, Producers};
 use crate::scan::{Scan, Step};
 use crate::segment::{Segment, SegmentIndex};
-use crate::{Log, snapshots};
+use crate::{Log, compacted_transactions, snapshots};
 
 /// How many positions are tried to find a batch after damage. Each costs a read.
 const PLACES_MAX: usize = 256;
@@ -64,8 +64,12 @@ impl Log {
         segments.truncate(keep);
         let mut last = segments.last().expect("the log starts at or before the offset").clone();
         let bounds = (segments[0].base, last.base);
-        let (known, producers) =
+        let (known, mut producers) =
             snapshots::newest(&self.disk, &self.dir, &mut self.snapshots, bounds, Timestamp::NONE).await?;
+        if self.config.compacted {
+            let cleaned_to = self.writer.points().cleaned().get(&self.dir).unwrap_or(Offset::ZERO);
+            compacted_transactions::forget(&mut producers, known, &segments, cleaned_to).await?;
+        }
         let cut = last.base;
         let mut replay = Replay { log: self, offset, known, producers, damaged: Vec::new() };
         for segment in segments.iter().filter(|segment| segment.end > known || segment.base == cut) {

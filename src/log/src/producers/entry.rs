@@ -92,6 +92,10 @@ impl ProducerEntry {
         self.transaction_start
     }
 
+    pub(super) fn forget_transaction(&mut self) {
+        self.transaction_start = None;
+    }
+
     pub(super) fn duplicate_of(&self, batch: &ProducerBatch) -> Option<BatchMetadata> {
         if batch.epoch != self.epoch || batch.is_control {
             return None;
