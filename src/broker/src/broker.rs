@@ -79,6 +79,10 @@ impl Broker {
         broker.updates.start(metalog);
         broker.lifecycle.until_unfenced().await?;
         broker.start_tasks();
+        // the first client must find this broker in the metadata
+        let id = broker.registration.node_id;
+        let is_listed = broker.metadata.until(|now| now.image.is_active(id));
+        let _ = runtime.timeout(broker.config.server.broker_session_timeout, is_listed).await;
         Ok(Arc::new(broker))
     }
 

@@ -116,15 +116,16 @@ impl Client {
             ..Default::default()
         };
         let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
-        if let Configured::Broker(_) = of {
-            self.describe_cluster().await?;
-        }
         let what = format!("describing {of}");
         let mut retry = self.retry("describing a configuration");
         loop {
             let attempt = async {
                 let connection = match of {
-                    Configured::Broker(id) => self.connection(id).await?,
+                    Configured::Broker(id) => {
+                        // a broker that has just started may be missing from the last metadata
+                        self.describe_cluster().await?;
+                        self.connection(id).await?
+                    }
                     _ => self.any_connection().await?,
                 };
                 Ok(connection.call(&request).await?)
