@@ -70,7 +70,7 @@ fn an_interrupted_move_removes_its_throttle() {
     let interrupted = std::process::Command::new("kill").args(["-INT", &moving.id().to_string()]).status();
     assert!(interrupted.expect("kill(1) runs").success());
     moving.wait().expect("it ends");
-    assert!(!set_for_brokers(&cluster).contains("throttled"));
+    wait_for("the throttle is removed", || (!set_for_brokers(&cluster).contains("throttled")).then_some(()));
     cluster.stop_all();
 }
 
@@ -315,7 +315,11 @@ fn controllers_join_and_leave_a_running_quorum() {
         let said = [told.stdout, told.stderr].map(|said| String::from_utf8_lossy(&said).into_owned());
         (told.status.success(), said.concat())
     };
-    assert!(forget(&cluster).1.contains("broker 1 is running: stop it first"));
+    wait_for("a running broker is not unregistered", || {
+        let (is_forgotten, said) = forget(&cluster);
+        assert!(!is_forgotten, "{said}");
+        said.contains("broker 1 is running: stop it first").then_some(())
+    });
     // like draining
     cluster.succeed(1, &["cluster", "alter", "--broker", "1", "--set", "cordoned.log.dirs=*"]);
     cluster.kill(0);
@@ -371,7 +375,10 @@ fn comes_back_with_a_new_disk(cluster: &mut Cluster, id: &str) {
     let formatted = cluster.format(0, &["--cluster-id", id, "--no-initial-controllers"]);
     assert!(formatted.status.success(), "{formatted:?}");
     cluster.start(&[0]);
-    let set = cluster.succeed(1, &["cluster", "settings", "--broker", "1"]);
+    let set = wait_for("node 2 knows that broker 1 runs", || {
+        let told = cluster.command(1, &["cluster", "settings", "--broker", "1"]);
+        told.status.success().then(|| String::from_utf8_lossy(&told.stdout).into_owned())
+    });
     assert!(!set.contains("cordoned"), "{set}");
     let first = format!("1@127.0.0.1:{}", cluster.members[0].controller.expect("it is a controller"));
     wait_for("a controller with a new disk that was added", || {

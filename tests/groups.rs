@@ -119,17 +119,27 @@ fn a_group_survives_the_death_of_its_broker_and_of_a_member() {
 
 /// Three nodes that replicate the committed offsets.
 fn three() -> Cluster {
-    let mut cluster = Cluster::new("group-failover", &["broker,controller"; 3], |_, ports| {
+    let mut cluster = Cluster::new("group-failover", &["broker,controller"; 3], |id, ports| {
         let bootstrap = Cluster::bootstrap(ports);
+        // librdkafka 2.0 does not follow a coordinator that restarts at another port
+        let port = ports[usize::try_from(id - 1).expect("ids count from 1")];
+        let listeners = format!("PLAINTEXT://127.0.0.1:{},CONTROLLER://127.0.0.1:{port}", port + 1);
         format!(
             "{bootstrap}\nbroker.session.timeout.ms=2000\nbroker.heartbeat.interval.ms=300\n\
-             min.insync.replicas=2\ngroup.initial.rebalance.delay.ms=0"
+             listeners={listeners}\nmin.insync.replicas=2\ngroup.initial.rebalance.delay.ms=0"
         )
     });
     let voters = cluster.initial_controllers();
     cluster.format_all(&["--cluster-id", &random_id(), "--initial-controllers", &voters]);
     cluster.start(&[0, 1, 2]);
     cluster
+}
+
+/// The sum of the group's committed offsets.
+fn committed(cluster: &Cluster) -> Option<i64> {
+    let printed = cluster.command(0, &["group", "lag", "readers", "--json"]).stdout;
+    let lag: serde_json::Value = serde_json::from_slice(&printed).ok()?;
+    lag[0]["partitions"].as_array()?.iter().map(|partition| partition["committed"].as_i64()).sum()
 }
 
 #[test]
@@ -152,8 +162,9 @@ fn a_group_moves_to_another_coordinator_with_its_offsets() {
         cluster.start(&[killed]);
         cluster.until_caught_up(i32::try_from(killed).expect("few") + 1);
     }
+    wait_for("the member has committed everything", || (committed(&cluster)? == 400).then_some(()));
     let stopped = Command::new("kill").arg(member.id().to_string()).status().expect("kill(1) runs");
-    assert!(stopped.success() && member.wait().expect("kcat ends").success(), "it commits before it ends");
+    assert!(stopped.success() && member.wait().expect("kcat ends").success());
     for killed in 0..3 {
         cluster.kill(killed);
         let (sender, numbers) = mpsc::channel();

@@ -34,13 +34,21 @@ fn brokers(host: &Host, address: &str) -> Vec<(i32, String)> {
     let runtime = host.runtime();
     host.block_on(async {
         let client = RpcClient::connect(&runtime, name, port, "listeners-test").await.expect("it listens");
-        let told = client.call(&MetadataRequest::default()).await.expect("it answers");
-        let found = told.brokers.iter().map(|one| (one.node_id, format!("{}:{}", one.host, one.port)));
-        let found: Vec<_> = found.collect();
-        let told = client.call(&DescribeClusterRequest::default()).await.expect("it answers");
-        let described = told.brokers.iter().map(|one| (one.broker_id, format!("{}:{}", one.host, one.port)));
-        assert_eq!(described.collect::<Vec<_>>(), found);
-        found
+        let listed = async || -> Vec<(i32, String)> {
+            let told = client.call(&MetadataRequest::default()).await.expect("it answers");
+            told.brokers.iter().map(|one| (one.node_id, format!("{}:{}", one.host, one.port))).collect()
+        };
+        loop {
+            let found = listed().await;
+            let told = client.call(&DescribeClusterRequest::default()).await.expect("it answers");
+            let described =
+                told.brokers.iter().map(|one| (one.broker_id, format!("{}:{}", one.host, one.port)));
+            // a broker may be unfenced between two requests
+            if listed().await == found {
+                assert_eq!(described.collect::<Vec<_>>(), found);
+                return found;
+            }
+        }
     })
 }
 

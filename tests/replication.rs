@@ -19,11 +19,11 @@ const TOPIC: &str = "held-by-three";
 /// How long a node stays stopped: longer than the broker session timeout.
 const DEAD: Duration = Duration::from_secs(4);
 
-fn three(name: &str) -> Cluster {
+fn three(name: &str, session_ms: u32) -> Cluster {
     let mut cluster = Cluster::new(name, &["broker,controller"; 3], |_, ports| {
         let bootstrap = Cluster::bootstrap(ports);
         format!(
-            "{bootstrap}\nbroker.session.timeout.ms=2000\nbroker.heartbeat.interval.ms=300\n\
+            "{bootstrap}\nbroker.session.timeout.ms={session_ms}\nbroker.heartbeat.interval.ms=300\n\
              replica.lag.time.max.ms=5000\nreplica.fetch.backoff.ms=200"
         )
     });
@@ -89,7 +89,7 @@ fn until_equal(cluster: &Cluster) {
 
 #[test]
 fn acknowledged_records_survive_the_loss_of_any_node() {
-    let mut cluster = three("replication");
+    let mut cluster = three("replication", 2_000);
     let mut written = 0;
     for killed in [0, 1, 2] {
         let mut writer = Writer::start(&cluster, (killed + 1) % 3);
@@ -116,7 +116,10 @@ fn acknowledged_records_survive_the_loss_of_any_node() {
 
 #[test]
 fn a_topic_can_be_moved_while_it_is_written() {
-    let mut cluster = three("moves");
+    let mut cluster = three("moves", 9_000);
+    wait_for("node 2 knows the topic", || {
+        cluster.command(1, &["topic", "describe", TOPIC]).status.success().then_some(())
+    });
     let mut writer = Writer::start(&cluster, 0);
     let (mut written, holds) =
         (0, |cluster: &Cluster, index: usize| !log(&cluster.members[index].data).is_empty());
@@ -147,12 +150,16 @@ fn a_topic_can_be_moved_while_it_is_written() {
     let described = cluster.succeed(1, &["topic", "describe", TOPIC]);
     assert!(described.contains("2,3"), "{described}");
     // a drained broker gets no new partitions either (KIP-1066)
-    cluster.succeed(1, &["topic", "create", "later", "-p", "6", "-r", "1"]);
-    let described = cluster.succeed(1, &["topic", "describe", "later", "--json"]);
-    let told: serde_json::Value = serde_json::from_str(&described).expect("it prints JSON");
-    let partitions = told[0]["partitions"].as_array().expect("it has partitions");
-    let is_elsewhere =
-        |one: &serde_json::Value| one["replicas"].as_array().is_some_and(|on| !on.contains(&1.into()));
-    assert!(partitions.len() == 6 && partitions.iter().all(is_elsewhere), "{described}");
+    let mut names = (1..).map(|number| format!("later-{number}"));
+    wait_for("a heartbeat has told the controller of the cordon", || {
+        let name = names.next()?;
+        cluster.succeed(1, &["topic", "create", &name, "-p", "6", "-r", "1"]);
+        let described = cluster.succeed(1, &["topic", "describe", &name, "--json"]);
+        let told: serde_json::Value = serde_json::from_str(&described).expect("it prints JSON");
+        let partitions = told[0]["partitions"].as_array().expect("it has partitions");
+        let is_elsewhere =
+            |one: &serde_json::Value| one["replicas"].as_array().is_some_and(|on| !on.contains(&1.into()));
+        (partitions.len() == 6 && partitions.iter().all(is_elsewhere)).then_some(())
+    });
     cluster.stop_all();
 }

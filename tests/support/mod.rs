@@ -79,7 +79,7 @@ pub const ANY_PORT: u16 = 0;
 
 /// Tests choose ports below the system's ephemeral range, so that neither an outgoing connection nor a
 /// listener on [`ANY_PORT`] can take a chosen port before it is used.
-const PORTS: std::ops::Range<u32> = 10_000..32_000;
+const PORTS: std::ops::Range<u32> = 10_000..20_000;
 
 /// A free port that no other test uses. It is even, and the next port is reserved too.
 pub fn free_port() -> u16 {

@@ -195,6 +195,8 @@ impl Member<'_> {
             false => vec![(reply.error_code, reply.node_id, reply.port)],
         };
         assert_eq!(found, vec![(0, 1, i32::from(port)); if is_batched { 2 } else { 1 }], "version {version}");
+        let (list, loading) = (ListGroupsRequest::default(), ErrorCode::CoordinatorLoadInProgress.code());
+        while self.client.call(&list).await.expect(ANSWERED).error_code == loading {}
     }
 
     async fn join(&self) -> JoinGroupResponse {

@@ -57,7 +57,9 @@ fn with_server<F: Future<Output = ()>>(name: &str, test: impl FnOnce(Runtime, u1
 /// Like [`with_server`], with more arguments for the server.
 fn with_settings<F: Future<Output = ()>>(name: &str, more: &[&str], test: impl FnOnce(Runtime, u16) -> F) {
     let data = Scratch::new(name);
-    let server = Server::start(data.path(), ANY_PORT, more);
+    // the first FindCoordinator waits only five seconds for the logs of these topics
+    let few = ["--set", "offsets.topic.num.partitions=3", "--set", "transaction.state.log.num.partitions=3"];
+    let server = Server::start(data.path(), ANY_PORT, &[&few[..], more].concat());
     let port = server.address.rsplit(':').next().and_then(|port| port.parse().ok()).expect("it has a port");
     let host = Host::new(HostOptions::default()).expect("a runtime can be made");
     let runtime = host.runtime();

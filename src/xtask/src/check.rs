@@ -1,4 +1,4 @@
-//! `cargo xtask check`: the checks that every change must pass. Stops at the first failure.
+//! `cargo xtask check`: the checks that every change must pass.
 
 use std::ffi::OsStr;
 use std::path::Path;
@@ -12,7 +12,8 @@ const SEEDS: u64 = 64;
 
 type Step = fn(&Path) -> Result<(), String>;
 
-/// Runs every step and stops at the first failure. Without `tests`, the tests are skipped.
+/// Runs the steps up to the build, then the tests beside the other steps. Each sequence stops at its first failure.
+/// Without `tests`, the tests are skipped.
 pub fn run(root: &Path, tests: bool) -> ExitCode {
     let started = Instant::now();
     let first: [(&str, Step); 4] = [
