@@ -2,6 +2,8 @@
 //! consumers can continue from any offset; and a cleaning that is interrupted at any disk operation leaves
 //! either the old or the new log.
 
+mod old_snapshots;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
