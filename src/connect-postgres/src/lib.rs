@@ -1,8 +1,53 @@
 //! Connectors that read changes from Postgres and write records to it.
+//!
+//! They have the class names, keys, events and offsets of Debezium's Postgres connector and of the JDBC sinks.
 
-use milena_connect_api::Plugin;
+mod calendar;
+mod connection;
+mod frame;
+mod sink;
+mod source;
 
-/// The source with Debezium's class name and the two JDBC sinks.
+use milena_connect_api::{Config, Error, Plugin, Problem};
+use postgres_protocol::escape::escape_identifier;
+
+/// Debezium's default for a large value that an update has not changed.
+const UNAVAILABLE: &str = "__debezium_unavailable_value";
+
+/// The source and the two sinks.
 pub fn plugins() -> Vec<Plugin> {
-    Vec::new()
+    [source::plugin()].into_iter().chain(sink::plugins()).collect()
+}
+
+/// The problems of `keys` that must be empty or have the given value.
+fn unsupported(config: &Config, keys: &[(&str, &str)]) -> Vec<Problem> {
+    let problem = |&(key, harmless): &(&str, &str)| {
+        let value =
+            config.get(key).filter(|value| !value.is_empty() && !value.eq_ignore_ascii_case(harmless))?;
+        let reason = if harmless.is_empty() {
+            "this key is not supported".to_owned()
+        } else {
+            format!("only {harmless} is supported")
+        };
+        Some(Problem::invalid(key, value, reason))
+    };
+    keys.iter().filter_map(problem).collect()
+}
+
+fn invalid(problems: Vec<Problem>) -> Error {
+    problems
+        .into_iter()
+        .next()
+        .map_or_else(|| Error::Fatal("The configuration is incomplete".to_owned()), Error::from)
+}
+
+fn qualified(schema: &str, table: &str) -> String {
+    format!("{}.{}", escape_identifier(schema), escape_identifier(table))
+}
+
+fn to_hex(bytes: &[u8]) -> impl Iterator<Item = char> {
+    bytes
+        .iter()
+        .flat_map(|byte| [byte >> 4, byte & 15])
+        .map(|digit| char::from(b"0123456789abcdef"[usize::from(digit)]))
 }

@@ -1,0 +1,244 @@
+//! One connection to Postgres: login, queries, and the messages of replication.
+
+use std::time::Duration;
+
+use bytes::{Buf, BytesMut};
+use milena_runtime::io::{AsyncReadExt, AsyncWriteExt};
+use milena_runtime::{Runtime, select};
+use postgres_protocol::authentication::md5_hash;
+use postgres_protocol::authentication::sasl::{ChannelBinding, SCRAM_SHA_256, ScramSha256};
+use postgres_protocol::message::frontend;
+
+use crate::frame::{self, Failure, Fields, Frame, Result};
+
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(30);
+pub const READ_BYTES: usize = 128 << 10;
+/// The most that the server may send while it does not read.
+const MAX_EARLY_BYTES: usize = 64 << 20;
+
+/// Values travel as text, so their format must not depend on the settings of the server.
+const FORMATS: &str = "SET DateStyle = ISO; SET IntervalStyle = postgres; SET TimeZone = UTC; \
+    SET extra_float_digits = 3; SET bytea_output = hex; SET standard_conforming_strings = on";
+
+/// The reason to refuse an `sslmode` that needs TLS.
+pub fn tls_refusal(mode: &str) -> Option<&'static str> {
+    let is_optional = ["disable", "allow", "prefer"].iter().any(|name| name.eq_ignore_ascii_case(mode));
+    (!is_optional).then_some("TLS to Postgres is not supported; use the sslmode disable, allow or prefer")
+}
+
+/// Where to connect, and as which user. It has no `Debug`, since it holds a password.
+#[derive(Clone, PartialEq)]
+pub struct Login {
+    pub host: String,
+    pub port: u16,
+    pub database: String,
+    pub user: String,
+    pub password: String,
+    /// Further parameters of the session.
+    pub parameters: Vec<(&'static str, String)>,
+    /// How long the server may be silent during a query.
+    pub timeout: Duration,
+}
+
+/// A row of a query, with an empty string for NULL.
+pub type Row = Vec<String>;
+
+pub struct Connection {
+    runtime: Runtime,
+    socket: milena_runtime::Connection,
+    address: String,
+    timeout: Duration,
+    input: BytesMut,
+    /// What the next `send` writes.
+    pub output: BytesMut,
+    /// The major version of the server.
+    pub version: u32,
+}
+
+/// The error of postgres-protocol for text that a message cannot hold.
+pub fn unsendable(error: impl std::fmt::Display) -> Failure {
+    Failure::Unusable(format!("A name or statement cannot be sent to Postgres: {error}"))
+}
+
+fn unreachable(address: &str, reason: impl std::fmt::Display) -> Failure {
+    Failure::Unreachable(format!("Postgres at {address} is unavailable: {reason}"))
+}
+
+impl Connection {
+    pub async fn open(runtime: &Runtime, login: &Login) -> Result<Connection> {
+        let address = format!("{}:{}", login.host, login.port);
+        let socket =
+            match runtime.timeout(LOGIN_TIMEOUT, runtime.network.connect(&login.host, login.port)).await {
+                Ok(socket) => socket.map_err(|error| unreachable(&address, error))?,
+                Err(_) => return Err(unreachable(&address, "the connection timed out")),
+            };
+        let (runtime, input, output) = (runtime.clone(), BytesMut::new(), BytesMut::new());
+        let mut connection =
+            Connection { runtime, socket, address, timeout: LOGIN_TIMEOUT, input, output, version: 0 };
+        connection.log_in(login).await?;
+        connection.query(FORMATS).await?;
+        connection.timeout = login.timeout;
+        Ok(connection)
+    }
+
+    async fn log_in(&mut self, login: &Login) -> Result<()> {
+        let (user, password) = (login.user.as_str(), login.password.as_bytes());
+        let fixed = [
+            ("user", user),
+            ("database", &login.database),
+            ("client_encoding", "UTF8"),
+            ("application_name", "milena"),
+        ];
+        let further = login.parameters.iter().map(|(name, value)| (*name, value.as_str()));
+        frontend::startup_message(fixed.into_iter().chain(further), &mut self.output).map_err(unsendable)?;
+        loop {
+            let (method, body) = self.challenge().await?;
+            match method {
+                0 => return self.finish().await.map(drop),
+                3 => frontend::password_message(password, &mut self.output).map_err(unsendable)?,
+                5 => {
+                    let hash = md5_hash(user.as_bytes(), password, Fields(&body).array()?);
+                    frontend::password_message(hash.as_bytes(), &mut self.output).map_err(unsendable)?;
+                }
+                10 => self.scram(password).await?,
+                _ => {
+                    let text =
+                        "Postgres asks for a login method other than trust, password, md5 and scram-sha-256";
+                    return Err(Failure::Unusable(text.to_owned()));
+                }
+            }
+        }
+    }
+
+    async fn challenge(&mut self) -> Result<(u32, Vec<u8>)> {
+        self.send().await?;
+        let frame = self.next().await?;
+        let mut fields = Fields(&frame.body);
+        if frame.tag == b'R' { Ok((fields.u32()?, fields.0.to_vec())) } else { Err(Failure::malformed()) }
+    }
+
+    async fn scram(&mut self, password: &[u8]) -> Result<()> {
+        let failed = |error| Failure::Unusable(format!("The SCRAM login to Postgres failed: {error}"));
+        let mut scram = ScramSha256::new(password, ChannelBinding::unsupported());
+        frontend::sasl_initial_response(SCRAM_SHA_256, scram.message(), &mut self.output).map_err(failed)?;
+        scram.update(&self.challenge().await?.1).map_err(failed)?;
+        frontend::sasl_response(scram.message(), &mut self.output).map_err(failed)?;
+        scram.finish(&self.challenge().await?.1).map_err(failed)
+    }
+
+    /// Writes `output`. It reads meanwhile, since a server whose answers are not read stops reading.
+    pub async fn send(&mut self) -> Result<()> {
+        while !self.output.is_empty() {
+            self.input.reserve(4096);
+            let has_room = self.input.len() < MAX_EARLY_BYTES;
+            let deadline = self.runtime.sleep(self.timeout);
+            let moved = select! {
+                written = self.socket.write.write(&self.output) => written.inspect(|&count| self.output.advance(count)),
+                read = self.socket.read.read_buf(&mut self.input), if has_room => read,
+                () = deadline => return Err(self.silence()),
+            };
+            self.count(moved)?;
+        }
+        self.socket.write.flush().await.map_err(|error| unreachable(&self.address, error))
+    }
+
+    fn count(&self, moved: std::io::Result<usize>) -> Result<usize> {
+        match moved {
+            Ok(0) => Err(unreachable(&self.address, "it closed the connection")),
+            other => other.map_err(|error| unreachable(&self.address, error)),
+        }
+    }
+
+    pub fn silence(&self) -> Failure {
+        unreachable(&self.address, "it does not answer")
+    }
+
+    /// Reads once. Returns the number of bytes, or 0 if none came within `wait`.
+    pub async fn fill(&mut self, wait: Duration) -> Result<usize> {
+        if self.input.capacity() - self.input.len() < READ_BYTES / 2 {
+            self.input.reserve(READ_BYTES);
+        }
+        match self.runtime.timeout(wait, self.socket.read.read_buf(&mut self.input)).await {
+            Ok(read) => self.count(read),
+            Err(_) => Ok(0),
+        }
+    }
+
+    /// The next message that is already read, without notices and reports of settings.
+    pub fn buffered(&mut self) -> Result<Option<Frame>> {
+        while let Some(frame) = frame::cut(&mut self.input)? {
+            match frame.tag {
+                b'E' => return Err(Failure::from_response(&frame.body)),
+                b'N' | b'A' => {}
+                b'S' => {
+                    let mut fields = Fields(&frame.body);
+                    if fields.name()? == "server_version" {
+                        let major = fields.name()?.split(|c: char| !c.is_ascii_digit()).next();
+                        self.version = major.and_then(|digits| digits.parse().ok()).unwrap_or(0);
+                    }
+                }
+                _ => return Ok(Some(frame)),
+            }
+        }
+        Ok(None)
+    }
+
+    pub async fn next(&mut self) -> Result<Frame> {
+        loop {
+            if let Some(frame) = self.buffered()? {
+                return Ok(frame);
+            }
+            if self.fill(self.timeout).await? == 0 {
+                return Err(self.silence());
+            }
+        }
+    }
+
+    /// Sends statements, whose answers the caller reads.
+    pub async fn start(&mut self, sql: &str) -> Result<()> {
+        frontend::query(sql, &mut self.output).map_err(unsendable)?;
+        self.send().await
+    }
+
+    /// Reads until the server is ready again, so that the connection is usable after `Failure::Refused`.
+    pub async fn finish(&mut self) -> Result<Vec<Row>> {
+        let (mut rows, mut refusal) = (Vec::new(), None);
+        loop {
+            match self.next().await {
+                Ok(Frame { tag: b'Z', .. }) => return refusal.map_or(Ok(rows), Err),
+                Ok(Frame { tag: b'D', body }) => {
+                    rows.push(
+                        frame::data_row(&body)?
+                            .into_iter()
+                            .map(|value| value.unwrap_or("").to_owned())
+                            .collect(),
+                    );
+                }
+                Ok(_) => {}
+                Err(failure @ Failure::Refused { .. }) => refusal = refusal.or(Some(failure)),
+                // the server says why before it closes the connection
+                Err(failure) => return Err(refusal.unwrap_or(failure)),
+            }
+        }
+    }
+
+    /// Runs statements and returns all their rows.
+    pub async fn query(&mut self, sql: &str) -> Result<Vec<Row>> {
+        self.start(sql).await?;
+        self.finish().await
+    }
+
+    /// Runs a query with `N` columns.
+    pub async fn rows<const N: usize>(&mut self, sql: &str) -> Result<Vec<[String; N]>> {
+        self.query(sql)
+            .await?
+            .into_iter()
+            .map(|row| row.try_into().map_err(|_| Failure::malformed()))
+            .collect()
+    }
+
+    /// Runs a query with `N` columns and one row.
+    pub async fn row<const N: usize>(&mut self, sql: &str) -> Result<[String; N]> {
+        self.rows(sql).await?.pop().ok_or_else(Failure::malformed)
+    }
+}

@@ -1,0 +1,139 @@
+//! Messages from a Postgres server: cutting them out of a byte stream, and reading their fields. Pure.
+
+use bytes::{Buf, Bytes, BytesMut};
+use milena_connect_api::Error;
+
+/// The largest message, and so the largest row.
+const MAX_MESSAGE_BYTES: usize = 256 << 20;
+
+/// What went wrong in a conversation with the server.
+#[derive(Clone, PartialEq, Debug)]
+pub enum Failure {
+    /// The server cannot be reached, or has stopped answering.
+    Unreachable(String),
+    /// The server has answered with an SQLSTATE and a message.
+    Refused { code: String, message: String },
+    /// The conversation cannot succeed as it is.
+    Unusable(String),
+}
+
+pub type Result<T> = std::result::Result<T, Failure>;
+
+impl Failure {
+    pub fn malformed() -> Failure {
+        Failure::Unusable("The server sent a message that is not in the protocol of Postgres".to_owned())
+    }
+
+    /// From the body of an ErrorResponse. Its detail is left out, since it may hold whole rows.
+    pub fn from_response(body: &[u8]) -> Failure {
+        let field = |tag: u8| {
+            let text = body.split(|&byte| byte == 0).find_map(|field| field.strip_prefix(&[tag]));
+            String::from_utf8_lossy(text.unwrap_or_default()).into_owned()
+        };
+        Failure::Refused { code: field(b'C'), message: field(b'M') }
+    }
+
+    /// Whether the SQLSTATE starts with one of `prefixes`.
+    pub fn is_one_of(&self, prefixes: &[&str]) -> bool {
+        matches!(self, Failure::Refused { code, .. } if prefixes.iter().any(|prefix| code.starts_with(prefix)))
+    }
+}
+
+impl From<Failure> for Error {
+    fn from(failure: Failure) -> Error {
+        // connection, read-only server, deadlock, resources, object in use, lock, shutdown, system error
+        let passes = failure.is_one_of(&["080", "25006", "40", "53", "55006", "55P03", "57", "58"]);
+        match failure {
+            Failure::Unreachable(text) => Error::Retriable(text),
+            Failure::Unusable(text) => Error::Fatal(text),
+            Failure::Refused { code, message } => {
+                let text = format!("Postgres answered: {message} (SQLSTATE {code})");
+                if passes { Error::Retriable(text) } else { Error::Fatal(text) }
+            }
+        }
+    }
+}
+
+/// A message of the server.
+pub struct Frame {
+    pub tag: u8,
+    pub body: Bytes,
+}
+
+/// Takes the first message out of `input`, if it is complete.
+pub fn cut(input: &mut BytesMut) -> Result<Option<Frame>> {
+    let Some(&[tag, a, b, c, d]) = input.first_chunk() else { return Ok(None) };
+    let length = (u32::from_be_bytes([a, b, c, d]) as usize).checked_sub(4).ok_or_else(Failure::malformed)?;
+    if length > MAX_MESSAGE_BYTES {
+        let limit = MAX_MESSAGE_BYTES >> 20;
+        return Err(Failure::Unusable(format!(
+            "The server is not Postgres, or sent a row of more than {limit} MiB"
+        )));
+    }
+    if input.len() - 5 < length {
+        return Ok(None);
+    }
+    input.advance(5);
+    Ok(Some(Frame { tag, body: input.split_to(length).freeze() }))
+}
+
+/// Reads the fields of a message in their order.
+pub struct Fields<'a>(pub &'a [u8]);
+
+impl<'a> Fields<'a> {
+    pub fn bytes(&mut self, count: usize) -> Result<&'a [u8]> {
+        self.0.split_off(..count).ok_or_else(Failure::malformed)
+    }
+
+    pub fn array<const N: usize>(&mut self) -> Result<[u8; N]> {
+        self.bytes(N)?.try_into().map_err(|_| Failure::malformed())
+    }
+
+    pub fn u8(&mut self) -> Result<u8> {
+        self.array().map(u8::from_be_bytes)
+    }
+
+    pub fn u16(&mut self) -> Result<u16> {
+        self.array().map(u16::from_be_bytes)
+    }
+
+    pub fn u32(&mut self) -> Result<u32> {
+        self.array().map(u32::from_be_bytes)
+    }
+
+    pub fn i64(&mut self) -> Result<i64> {
+        self.array().map(i64::from_be_bytes)
+    }
+
+    pub fn text(&mut self, length: u32) -> Result<&'a str> {
+        str::from_utf8(self.bytes(length as usize)?).map_err(|_| Failure::malformed())
+    }
+
+    /// Text that ends with a zero byte.
+    pub fn name(&mut self) -> Result<&'a str> {
+        let length = self.0.iter().position(|&byte| byte == 0).ok_or_else(Failure::malformed)?;
+        let name = self.text(length as u32)?;
+        self.u8()?;
+        Ok(name)
+    }
+}
+
+/// The values in the body of a DataRow.
+pub fn data_row(body: &[u8]) -> Result<Vec<Option<&str>>> {
+    let mut fields = Fields(body);
+    let count = fields.u16()?;
+    let mut values = Vec::with_capacity(usize::from(count).min(body.len()));
+    for _ in 0..count {
+        values.push(match fields.u32()? {
+            u32::MAX => None,
+            length => Some(fields.text(length)?),
+        });
+    }
+    Ok(values)
+}
+
+/// The names in the body of a RowDescription.
+pub fn column_names(body: &[u8]) -> Result<Vec<&str>> {
+    let mut fields = Fields(body);
+    (0..fields.u16()?).map(|_| fields.name().and_then(|name| fields.bytes(18).map(|_| name))).collect()
+}

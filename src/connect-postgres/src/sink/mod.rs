@@ -1,0 +1,214 @@
+//! The sink connector. Each batch of records is one transaction, sent without waiting for answers.
+
+mod row;
+mod settings;
+mod statement;
+#[cfg(test)]
+mod tests;
+mod url;
+mod values;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::{BufMut, BytesMut};
+use milena_connect_api::{BoxFuture, Context, Error, Open, Plugin, Result, Schema, Sink, SinkRecord, Value};
+use postgres_protocol::IsNull;
+use postgres_protocol::escape::escape_literal;
+use postgres_protocol::message::frontend;
+
+use self::row::{Action, Row, Rows};
+use self::settings::{Flavor, Settings};
+use self::statement::Columns;
+use crate::connection::{Connection, unsendable};
+use crate::frame::Failure;
+
+/// The most tables whose columns are remembered.
+const MAX_TABLES: usize = 10_000;
+
+pub fn plugins() -> [Plugin; 2] {
+    let plugin = |class, flavor: Flavor, open| Plugin {
+        max_tasks: usize::MAX,
+        ..Plugin::new(class, flavor.keys().to_vec(), Open::Sink(open))
+    };
+    [
+        Plugin {
+            check: |config| Settings::read(Flavor::Confluent, config).err().unwrap_or_default(),
+            ..plugin("io.confluent.connect.jdbc.JdbcSinkConnector", Flavor::Confluent, |context| {
+                Box::pin(open(Flavor::Confluent, context))
+            })
+        },
+        Plugin {
+            check: |config| Settings::read(Flavor::Debezium, config).err().unwrap_or_default(),
+            ..plugin("io.debezium.connector.jdbc.JdbcSinkConnector", Flavor::Debezium, |context| {
+                Box::pin(open(Flavor::Debezium, context))
+            })
+        },
+    ]
+}
+
+async fn open(flavor: Flavor, context: Context) -> Result<Box<dyn Sink>> {
+    let settings = Settings::read(flavor, &context.config).map_err(crate::invalid)?;
+    let connection = Connection::open(&context.runtime, &settings.login).await?;
+    Ok(Box::new(Task {
+        rows: Rows::new(settings),
+        database: Database { connection, tables: BTreeMap::new() },
+    }))
+}
+
+struct Task {
+    rows: Rows,
+    database: Database,
+}
+
+struct Database {
+    connection: Connection,
+    /// By quoted name. It is cleared after an error, since a user may have changed a table.
+    tables: BTreeMap<String, Columns>,
+}
+
+/// What rows with the same statement have in common.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Shape<'a> {
+    table: &'a str,
+    action: Action,
+    /// The name of each cell, and whether it is kept.
+    cells: Vec<(&'a str, bool)>,
+}
+
+struct Prepared {
+    name: String,
+    /// The position of each parameter among the cells, and the type of its column.
+    parameters: Vec<(usize, String)>,
+}
+
+/// Wrong values and broken constraints are the fault of a record.
+fn blame(failure: Failure) -> Error {
+    let is_data = failure.is_one_of(&["22", "23", "42701", "44", "54", "P0"]);
+    match Error::from(failure) {
+        Error::Fatal(text) if is_data => Error::Data(text),
+        other => other,
+    }
+}
+
+impl Task {
+    async fn write(&mut self, records: &[SinkRecord]) -> Result<()> {
+        let rows = records
+            .iter()
+            .filter_map(|record| self.rows.row(record).transpose())
+            .collect::<Result<Vec<Row>>>()?;
+        let (mut statements, mut messages) = (BTreeMap::new(), BytesMut::new());
+        for row in &rows {
+            let cells = row.cells.iter().map(|cell| (cell.name, statement::is_kept(cell))).collect();
+            let shape = Shape { table: &row.table, action: row.action, cells };
+            if let Some(prepared) = statements.get(&shape) {
+                execute(prepared, row, &mut messages)?;
+            } else if let Some((sql, parameters)) = self.database.prepare(row, &self.rows.settings).await? {
+                // Names last for one batch, so that a pooler may switch the server, and the types are never stale.
+                let prepared = Prepared { name: format!("milena_{}", statements.len()), parameters };
+                frontend::close(b'S', &prepared.name, &mut messages).map_err(unsendable)?;
+                frontend::parse(&prepared.name, &sql, [], &mut messages).map_err(unsendable)?;
+                execute(&prepared, row, &mut messages)?;
+                statements.insert(shape, prepared);
+            }
+        }
+        // everything up to a Sync is one transaction
+        frontend::sync(&mut messages);
+        let connection = &mut self.database.connection;
+        connection.output = messages;
+        connection.send().await?;
+        connection.finish().await.map(drop).map_err(blame)
+    }
+}
+
+fn execute(prepared: &Prepared, row: &Row, messages: &mut BytesMut) -> Result<()> {
+    let text = |schema: &Arc<Schema>, value: &Value, target: &str| match value {
+        Value::Null => Some(None),
+        _ => values::text(schema, value, target).map(Some),
+    };
+    let parameter = |(index, target): &(usize, String), out: &mut BytesMut| {
+        let cell = &row.cells[*index];
+        let text = text(cell.schema, &cell.value, target)
+            .ok_or_else(|| format!("No column can hold the value of the field {}", cell.name))?;
+        Ok(text.map_or(IsNull::Yes, |text| {
+            out.put_slice(text.as_bytes());
+            IsNull::No
+        }))
+    };
+    frontend::bind("", &prepared.name, [], &prepared.parameters, parameter, [], messages).map_err(
+        |error| match error {
+            frontend::BindError::Conversion(reason) => Error::Data(reason.to_string()),
+            frontend::BindError::Serialization(_) => {
+                Error::Data("The record is too large for Postgres".to_owned())
+            }
+        },
+    )?;
+    Ok(frontend::execute("", 0, messages).map_err(unsendable)?)
+}
+
+impl Database {
+    /// Makes the table fit the row. Returns the statement and its parameters, or `None` if there is nothing to do.
+    async fn prepare(
+        &mut self,
+        row: &Row<'_>,
+        settings: &Settings,
+    ) -> Result<Option<(String, Vec<(usize, String)>)>> {
+        let table = statement::table(row, settings)?;
+        let has_all = |columns: &Columns| {
+            row.cells.iter().all(|cell| columns.contains_key(&statement::stored_name(cell.name, settings)))
+        };
+        let mut columns = match self.tables.remove(&table).filter(has_all) {
+            Some(columns) => columns,
+            None => self.columns(&table).await?,
+        };
+        if columns.is_empty() && row.action != Action::Write && settings.creates_tables {
+            return Ok(None);
+        }
+        if let Some(sql) = statement::definition(&table, row, &columns, settings)? {
+            tracing::info!(
+                "{} the table {table}",
+                if columns.is_empty() { "Creating" } else { "Adding columns to" }
+            );
+            match self.connection.query(&sql).await {
+                // another task has just created it
+                Err(failure) if failure.is_one_of(&["23505", "42P07", "42710"]) => {}
+                other => other.map(drop).map_err(blame)?,
+            }
+            columns = self.columns(&table).await?;
+            if !has_all(&columns) {
+                return Err(Error::Retriable(format!(
+                    "The table {table} was changed by another client at the same time"
+                )));
+            }
+        }
+        let (sql, used) = statement::statement(&table, row, settings);
+        let target = |index: usize| {
+            columns.get(&statement::stored_name(row.cells[index].name, settings)).cloned().unwrap_or_default()
+        };
+        let parameters = used.into_iter().map(|index| (index, target(index))).collect();
+        if self.tables.len() >= MAX_TABLES {
+            self.tables.clear();
+        }
+        self.tables.insert(table, columns);
+        Ok(Some((sql, parameters)))
+    }
+
+    async fn columns(&mut self, table: &str) -> Result<Columns> {
+        let sql = format!(
+            "SELECT attname, format_type(atttypid, NULL) FROM pg_attribute WHERE attrelid = to_regclass({}) AND attnum > 0 AND NOT attisdropped",
+            escape_literal(table)
+        );
+        Ok(self.connection.rows(&sql).await?.into_iter().map(|[name, kind]| (name, kind)).collect())
+    }
+}
+
+impl Sink for Task {
+    fn put<'a>(&'a mut self, records: &'a [SinkRecord]) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move { self.write(records).await.inspect_err(|_| self.database.tables.clear()) })
+    }
+
+    /// Each `put` has committed.
+    fn flush(&mut self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async { Ok(()) })
+    }
+}

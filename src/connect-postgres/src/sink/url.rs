@@ -1,0 +1,52 @@
+//! JDBC URLs of Postgres. Pure. Errors never repeat the URL, since it may hold a password.
+
+use std::time::Duration;
+
+use percent_encoding::percent_decode_str;
+
+use crate::connection::{Login, tls_refusal};
+
+const QUERY_TIMEOUT: Duration = Duration::from_secs(600);
+
+fn decoded(text: &str) -> String {
+    percent_decode_str(&text.replace('+', " ")).decode_utf8_lossy().into_owned()
+}
+
+/// As with the JDBC driver, a user and a password in the URL win over the given ones.
+pub fn login(url: &str, user: &str, password: &str) -> Result<Login, &'static str> {
+    let rest = url.strip_prefix("jdbc:postgresql:").ok_or("only jdbc:postgresql: URLs are supported")?;
+    let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
+    let (address, database) =
+        place.strip_prefix("//").map_or(("", place), |rest| rest.split_once('/').unwrap_or((rest, "")));
+    if address.contains([',', '@']) {
+        return Err("the URL must have one host, and the user in its parameters");
+    }
+    let (host, port) = match address.rsplit_once(':').filter(|_| !address.ends_with(']')) {
+        Some((host, port)) => (host, port.parse().map_err(|_| "the port is not a number up to 65535")?),
+        None => (address, 5432),
+    };
+    let host = if host.is_empty() { "localhost" } else { host.trim_matches(['[', ']']) }.to_owned();
+    let (user, password, database) = (user.to_owned(), password.to_owned(), decoded(database));
+    let mut login =
+        Login { host, port, database, user, password, parameters: Vec::new(), timeout: QUERY_TIMEOUT };
+    let (mut ssl, mut ssl_mode) = (None, None);
+    for parameter in query.split('&') {
+        let (name, value) = parameter
+            .split_once('=')
+            .map_or((parameter, String::new()), |(name, value)| (name, decoded(value)));
+        match name {
+            "user" => login.user = value,
+            "password" => login.password = value,
+            "currentSchema" => login.parameters.push(("search_path", value)),
+            "options" => login.parameters.push(("options", value)),
+            "ssl" if !value.eq_ignore_ascii_case("false") => ssl = Some("verify-full".to_owned()),
+            "sslmode" => ssl_mode = Some(value),
+            _ => {}
+        }
+    }
+    match ssl_mode.or(ssl).and_then(|mode| tls_refusal(&mode)) {
+        Some(reason) => Err(reason),
+        None if login.user.is_empty() => Err("the user is missing, both in the URL and in its own key"),
+        None => Ok(login),
+    }
+}

@@ -1,0 +1,252 @@
+//! The column type for a field, and its values as text that Postgres reads. Pure.
+
+use milena_connect_api::{DATE, DECIMAL, Schema, TIME, TIMESTAMP, Type, Value};
+use num_bigint::{BigInt, Sign};
+
+use super::settings::Flavor;
+use crate::calendar::{self, DAY, FIRST_DAY, FIRST_MILLISECOND, LAST_DAY, LAST_MILLISECOND};
+use crate::{UNAVAILABLE, to_hex};
+
+/// Postgres has at most 131,072 digits before the point and 16,383 after it.
+const MAX_DECIMAL_BYTES: usize = 62_000;
+const MAX_SCALE: u32 = 131_072;
+const MAX_BITS: usize = 83_886_080;
+
+/// The logical type of a field. Times have their units in a second.
+#[derive(Clone, Copy, PartialEq, Debug)]
+enum Logical {
+    Decimal,
+    VariableDecimal,
+    Date,
+    Time(i64),
+    Timestamp(i64),
+    Duration,
+    /// A string that starts with a date.
+    Iso(&'static str),
+    Bits,
+    Point,
+    /// A string that Postgres reads as this type.
+    Text(&'static str),
+}
+
+fn logical(schema: &Schema) -> Option<Logical> {
+    let name = schema.name.as_deref()?;
+    Some(match name.strip_prefix("io.debezium.").unwrap_or(name) {
+        DECIMAL => Logical::Decimal,
+        DATE | "time.Date" => Logical::Date,
+        TIME | "time.Time" => Logical::Time(1000),
+        "time.MicroTime" => Logical::Time(1_000_000),
+        "time.NanoTime" => Logical::Time(1_000_000_000),
+        TIMESTAMP | "time.Timestamp" => Logical::Timestamp(1000),
+        "time.MicroTimestamp" => Logical::Timestamp(1_000_000),
+        "time.NanoTimestamp" => Logical::Timestamp(1_000_000_000),
+        "time.MicroDuration" => Logical::Duration,
+        "time.ZonedTimestamp" => Logical::Iso("timestamptz"),
+        "time.IsoTimestamp" => Logical::Iso("timestamp"),
+        "time.IsoDate" => Logical::Iso("date"),
+        "time.ZonedTime" => Logical::Text("timetz"),
+        "time.IsoTime" => Logical::Text("time"),
+        "time.Interval" => Logical::Text("interval"),
+        "data.Json" => Logical::Text("json"),
+        "data.Uuid" => Logical::Text("uuid"),
+        "data.Xml" => Logical::Text("xml"),
+        "data.VariableScaleDecimal" => Logical::VariableDecimal,
+        "data.Bits" => Logical::Bits,
+        "data.geometry.Point" => Logical::Point,
+        _ => return None,
+    })
+}
+
+/// `None` if no column can hold the field. Confluent's sink knows only Connect's own logical types.
+pub fn column_type(schema: &Schema, flavor: Flavor) -> Option<String> {
+    let is_connects = schema.name.as_deref().is_some_and(|name| name.starts_with("org.apache.kafka."));
+    let known = logical(schema)
+        .filter(|_| flavor == Flavor::Debezium || is_connects || matches!(schema.kind, Type::Struct(_)));
+    let name = match (known, &schema.kind) {
+        (Some(Logical::Decimal | Logical::VariableDecimal), _) => "numeric",
+        (Some(Logical::Date), _) => "date",
+        (Some(Logical::Time(_)), _) => "time",
+        (Some(Logical::Timestamp(_)), _) => "timestamp",
+        (Some(Logical::Duration), _) => "interval",
+        (Some(Logical::Iso(name) | Logical::Text(name)), _) => name,
+        (Some(Logical::Bits), _) => "varbit",
+        (Some(Logical::Point), _) => "point",
+        (None, Type::Int8 | Type::Int16) => "smallint",
+        (None, Type::Int32) => "integer",
+        (None, Type::Int64) => "bigint",
+        (None, Type::Float32) => "real",
+        (None, Type::Float64) => "double precision",
+        (None, Type::Boolean) => "boolean",
+        (None, Type::String) => "text",
+        (None, Type::Bytes) => "bytea",
+        (None, Type::Array(items)) if !matches!(items.kind, Type::Array(_)) => {
+            return Some(column_type(items, flavor)? + "[]");
+        }
+        (None, Type::Map(keys, values)) if keys.kind == Type::String && values.kind == Type::String => {
+            "hstore"
+        }
+        (None, _) => return None,
+    };
+    Some(name.to_owned())
+}
+
+/// Whether the value stands for a large one that an update has not changed.
+pub fn is_unavailable(value: &Value) -> bool {
+    match value {
+        Value::String(text) => {
+            text == UNAVAILABLE || text.strip_prefix("{\"").is_some_and(|rest| rest.starts_with(UNAVAILABLE))
+        }
+        Value::Bytes(bytes) => bytes == UNAVAILABLE.as_bytes(),
+        Value::Array(items) if items.len() == 1 => is_unavailable(&items[0]),
+        Value::Array(items) => {
+            items.iter().map(integer).eq(UNAVAILABLE.bytes().map(|byte| Some(byte.into())))
+        }
+        Value::Map(pairs) => pairs.len() == 1 && is_unavailable(&pairs[0].0),
+        _ => false,
+    }
+}
+
+fn integer(value: &Value) -> Option<i64> {
+    match *value {
+        Value::Int8(number) => Some(number.into()),
+        Value::Int16(number) => Some(number.into()),
+        Value::Int32(number) => Some(number.into()),
+        Value::Int64(number) => Some(number),
+        _ => None,
+    }
+}
+
+/// The text of a value that is not null, for a column of the type `target`. `None` if it does not fit its schema.
+pub fn text(schema: &Schema, value: &Value, target: &str) -> Option<String> {
+    // a column that was created for the physical type gets the physical value
+    let is_physical =
+        ["smallint", "integer", "bigint", "bytea", "text"].contains(&target.trim_end_matches("[]"));
+    Some(match (logical(schema), value) {
+        (Some(Logical::Decimal), Value::Bytes(bytes)) => {
+            decimal(bytes, schema.parameter("scale")?.parse().ok()?)?
+        }
+        (Some(Logical::VariableDecimal), Value::Struct(parts)) => {
+            let [Value::Int32(scale), Value::Bytes(bytes)] = &parts[..] else { return None };
+            decimal(bytes, *scale)?
+        }
+        (Some(Logical::Point), Value::Struct(parts)) => {
+            let [Value::Float64(x), Value::Float64(y), ..] = &parts[..] else { return None };
+            format!("({x:?},{y:?})")
+        }
+        (Some(Logical::Bits), Value::Bytes(bytes)) if !is_physical => {
+            bits(bytes, schema.parameter("length")?.parse().ok()?)
+        }
+        (Some(Logical::Iso(_)), Value::String(text)) if !is_physical => iso(text),
+        (Some(logical), Value::Int32(_) | Value::Int64(_)) if !is_physical || target.starts_with("text") => {
+            moment(logical, integer(value)?)?
+        }
+        (_, Value::String(text)) if text == UNAVAILABLE && target.starts_with("json") => {
+            format!("\"{text}\"")
+        }
+        (_, Value::String(text)) => text.clone(),
+        (_, Value::Boolean(flag)) => {
+            if target.starts_with("bit") {
+                u8::from(*flag).to_string()
+            } else {
+                flag.to_string()
+            }
+        }
+        (_, Value::Float32(number)) => format!("{number:?}"),
+        (_, Value::Float64(number)) => format!("{number:?}"),
+        (_, Value::Bytes(bytes)) => "\\x".chars().chain(to_hex(bytes)).collect(),
+        (_, Value::Array(items)) => {
+            let Type::Array(schema) = &schema.kind else { return None };
+            format!(
+                "{{{}}}",
+                items.iter().map(|item| quoted(schema, item, target)).collect::<Option<Vec<_>>>()?.join(",")
+            )
+        }
+        (_, Value::Map(pairs)) => {
+            let Type::Map(keys, values) = &schema.kind else { return None };
+            let pair = |(key, value): &(Value, Value)| {
+                Some(format!("{}=>{}", quoted(keys, key, "")?, quoted(values, value, "")?))
+            };
+            pairs.iter().map(pair).collect::<Option<Vec<_>>>()?.join(",")
+        }
+        _ => integer(value)?.to_string(),
+    })
+}
+
+/// An item of an array or an hstore.
+fn quoted(schema: &Schema, value: &Value, target: &str) -> Option<String> {
+    match value {
+        Value::Null => Some("NULL".to_owned()),
+        _ => Some(format!("\"{}\"", text(schema, value, target)?.replace('\\', "\\\\").replace('"', "\\\""))),
+    }
+}
+
+fn decimal(bytes: &[u8], scale: i32) -> Option<String> {
+    if bytes.len() > MAX_DECIMAL_BYTES || scale.unsigned_abs() > MAX_SCALE {
+        return None;
+    }
+    let (number, places) = (BigInt::from_signed_bytes_be(bytes), scale.unsigned_abs() as usize);
+    let mut text = number.magnitude().to_string();
+    if scale > 0 {
+        text.insert_str(0, &"0".repeat((places + 1).saturating_sub(text.len())));
+        text.insert(text.len() - places, '.');
+    } else {
+        text += &"0".repeat(places);
+    }
+    Some(if number.sign() == Sign::Minus { format!("-{text}") } else { text })
+}
+
+/// From a little-endian number. Without a fixed length, leading zeros are not known.
+fn bits(bytes: &[u8], length: usize) -> String {
+    let all: String = bytes.iter().rev().map(|byte| format!("{byte:08b}")).collect();
+    let digits = all.trim_start_matches('0');
+    "0".repeat(if length > MAX_BITS { 0 } else { length.saturating_sub(digits.len()) }) + digits
+}
+
+/// Postgres reads ISO 8601, but not the sign of a year.
+fn iso(text: &str) -> String {
+    let before_christ = text.strip_prefix('-').and_then(|rest| rest.split_once('-'));
+    match before_christ.and_then(|(year, rest)| Some((year.parse::<u32>().ok()?, rest))) {
+        Some((5_000_000.., _)) => "-infinity".to_owned(),
+        Some((year, rest)) => format!("{:04}-{rest} BC", year + 1),
+        None if text.starts_with("+5877611-") || text.starts_with("+292278994-") => "infinity".to_owned(),
+        None => text
+            .strip_prefix("0000-")
+            .map_or_else(|| text.trim_start_matches('+').to_owned(), |rest| format!("0001-{rest} BC")),
+    }
+}
+
+fn moment(logical: Logical, number: i64) -> Option<String> {
+    let split = |units: i64| {
+        (
+            number.div_euclid(units * 86_400),
+            (i128::from(number.rem_euclid(units * 86_400)) * 1_000_000 / i128::from(units)) as i64,
+        )
+    };
+    let mut text = String::with_capacity(32);
+    let (days, micros) = match (logical, number) {
+        (Logical::Date, LAST_DAY) | (Logical::Timestamp(_), LAST_MILLISECOND..) => {
+            return Some("infinity".to_owned());
+        }
+        (Logical::Date, FIRST_DAY) | (Logical::Timestamp(_), ..=FIRST_MILLISECOND) => {
+            return Some("-infinity".to_owned());
+        }
+        (Logical::Date, days) => (i32::try_from(days).ok()?.into(), None),
+        (Logical::Timestamp(units), _) => (split(units).0, Some(split(units).1)),
+        (Logical::Time(units), 0..) => {
+            calendar::push_time(&mut text, split(units).0.checked_mul(DAY)?.checked_add(split(units).1)?, 0);
+            return Some(text);
+        }
+        (Logical::Duration, _) => {
+            return Some(format!("{} seconds {} microseconds", number / 1_000_000, number % 1_000_000));
+        }
+        _ => return None,
+    };
+    let (year, month, day) = calendar::date(days);
+    calendar::push_date(&mut text, (if year > 0 { year } else { 1 - year }, month, day));
+    if let Some(micros) = micros {
+        text.push(' ');
+        calendar::push_time(&mut text, micros, 0);
+        text.push_str("+00");
+    }
+    Some(if year > 0 { text } else { text + " BC" })
+}

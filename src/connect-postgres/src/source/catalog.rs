@@ -1,0 +1,128 @@
+//! Reads the definitions of tables from the catalog of Postgres.
+
+use super::pgoutput::{Relation, RelationColumn};
+use super::settings::Settings;
+use super::table::{Column, Definition};
+use super::types::{Modes, TypeInfo, Types};
+use crate::connection::Connection;
+use crate::frame::{Failure, Result};
+
+fn number<T: std::str::FromStr>(text: &str) -> Result<T> {
+    text.parse().map_err(|_| Failure::malformed())
+}
+
+/// The captured tables without their columns: in the order of the include list, then by name.
+pub async fn tables(connection: &mut Connection, settings: &Settings) -> Result<Vec<Relation>> {
+    let sql = "SELECT c.oid, nspname, relname FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace \
+        WHERE relkind IN ('r', 'p') AND relpersistence <> 't'";
+    let mut tables = Vec::new();
+    for [oid, schema, name] in connection.rows(sql).await? {
+        if settings.selection.has_table(&schema, &name) {
+            tables.push(Relation { oid: number(&oid)?, schema, name, identity: b'n', columns: Vec::new() });
+        }
+    }
+    tables.sort_by_cached_key(|table| {
+        let id = format!("{}.{}", table.schema, table.name);
+        (settings.selection.tables.include.iter().position(|pattern| pattern.is_match(&id)), id)
+    });
+    Ok(tables)
+}
+
+/// A column as it is now.
+struct Current {
+    column: RelationColumn,
+    is_required: bool,
+    default: String,
+}
+
+async fn columns(connection: &mut Connection, oid: u32) -> Result<Vec<Current>> {
+    let sql = format!(
+        "SELECT attname, atttypid, atttypmod, attnotnull, pg_get_expr(adbin, adrelid) FROM pg_attribute \
+         LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum \
+         WHERE attrelid = {oid} AND attnum > 0 AND NOT attisdropped ORDER BY attnum"
+    );
+    let current = |[name, type_oid, modifier, required, default]: [String; 5]| {
+        let column = RelationColumn {
+            is_identity: false,
+            name,
+            type_oid: number(&type_oid)?,
+            modifier: number(&modifier)?,
+        };
+        Ok(Current { column, is_required: required == "t", default })
+    };
+    connection.rows(&sql).await?.into_iter().map(current).collect()
+}
+
+/// The columns of the primary key, or else of the first unique index.
+async fn key(connection: &mut Connection, oid: u32) -> Result<Vec<String>> {
+    let sql = format!(
+        "SELECT attname FROM (SELECT indkey, indnkeyatts FROM pg_index JOIN pg_class c ON c.oid = indexrelid \
+           WHERE indrelid = {oid} AND indisunique AND indexprs IS NULL ORDER BY NOT indisprimary, relname LIMIT 1) i, \
+         unnest(indkey) WITH ORDINALITY k(number, place), pg_attribute \
+         WHERE attrelid = {oid} AND attnum = number AND place <= indnkeyatts ORDER BY place"
+    );
+    Ok(connection.query(&sql).await?.concat())
+}
+
+/// The types of the columns, and those that they are made of.
+async fn types(connection: &mut Connection, columns: &[RelationColumn]) -> Result<Types> {
+    let oids: Vec<String> = columns.iter().map(|column| column.type_oid.to_string()).collect();
+    let sql = format!(
+        "WITH RECURSIVE used(oid) AS (SELECT unnest('{{{}}}'::oid[]) \
+           UNION SELECT unnest(ARRAY[typbasetype, typelem]) FROM pg_type JOIN used USING (oid)) \
+         SELECT oid, typname, typtype, typbasetype, typtypmod, CASE WHEN typcategory = 'A' THEN typelem END, \
+           to_json(ARRAY(SELECT enumlabel FROM pg_enum WHERE enumtypid = t.oid ORDER BY enumsortorder)) \
+         FROM pg_type t JOIN used USING (oid)",
+        oids.join(",")
+    );
+    let mut types = Types::default();
+    for [oid, name, class, base, modifier, item, labels] in connection.rows(&sql).await? {
+        let base = (class == "d").then_some((number(&base)?, number(&modifier)?));
+        let labels = serde_json::from_str(&labels).ok().filter(|_| class == "e");
+        types.0.insert(number(&oid)?, TypeInfo { name, base, item: item.parse().ok(), labels });
+    }
+    Ok(types)
+}
+
+/// The definition of a table with the columns of `relation`, or with its present ones if `relation` has none.
+pub async fn definition(
+    connection: &mut Connection,
+    mut relation: Relation,
+    modes: &Modes,
+) -> Result<Definition> {
+    let current = columns(connection, relation.oid).await?;
+    if relation.columns.is_empty() {
+        relation.columns = current.iter().map(|current| current.column.clone()).collect();
+    }
+    let types = types(connection, &relation.columns).await?;
+    let key = key_positions(&relation, &key(connection, relation.oid).await?);
+    let column = |(index, column): (usize, RelationColumn)| {
+        let now = current.iter().find(|now| now.column.name == column.name);
+        let default = now
+            .map(|now| now.default.clone())
+            .filter(|sql| !sql.is_empty() && types.has_defaults(column.type_oid));
+        let is_optional = now.map_or(!key.contains(&index), |now| !now.is_required);
+        Column {
+            kind: types.kind(column.type_oid, column.modifier, modes),
+            name: column.name,
+            is_optional,
+            default,
+        }
+    };
+    let columns = relation.columns.into_iter().enumerate().map(column).collect();
+    Ok(Definition { schema: relation.schema, name: relation.name, columns, key })
+}
+
+/// The catalog has the order of the key, but the table may have been changed or dropped since `relation`.
+pub fn key_positions(relation: &Relation, names: &[String]) -> Vec<usize> {
+    let position = |name: &String| relation.columns.iter().position(|column| column.name == *name);
+    let present = names.iter().map(position).collect::<Option<Vec<usize>>>().unwrap_or_default();
+    let identity: Vec<usize> =
+        (0..relation.columns.len()).filter(|&index| relation.columns[index].is_identity).collect();
+    let is_same = present.len() == identity.len() && present.iter().all(|index| identity.contains(index));
+    match relation.identity {
+        b'd' if !identity.is_empty() && !is_same => identity,
+        b'i' if present.is_empty() => identity,
+        _ => present,
+    }
+}

@@ -1,0 +1,255 @@
+//! Turns the messages of logical replication into records and a position. Pure.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use milena_connect_api::{Data, Error, Header, Record, Result, Value};
+
+use super::events::{Event, Events, Place};
+use super::pgoutput::{Cell, Lsn, Message, Operation, Tuple};
+use super::position::{Change, Phase, Position};
+use super::settings::Settings;
+use super::table::{Image, Table};
+
+pub struct Changes {
+    /// By oid; `None` for those that are not captured.
+    tables: BTreeMap<u32, Option<Table>>,
+    /// The position after `output.records`.
+    pub position: Position,
+    /// The last change of the open transaction.
+    current: Option<Change>,
+    pub output: Output,
+}
+
+/// Collects records, and counts those of a transaction.
+pub struct Output {
+    settings: Arc<Settings>,
+    pub events: Events,
+    pub place: Place,
+    pub records: Vec<Record>,
+    counts: BTreeMap<String, i64>,
+    total: i64,
+}
+
+impl Changes {
+    /// For a stream that starts at `position.commit`.
+    pub fn new(settings: Arc<Settings>, events: Events, position: Position) -> Changes {
+        let last_commit = (position.phase == Phase::Streaming).then_some(position.commit);
+        let place = Place { last_commit, micros: position.micros, ..Place::default() };
+        let output =
+            Output { settings, events, place, records: Vec::new(), counts: BTreeMap::new(), total: 0 };
+        Changes {
+            tables: BTreeMap::new(),
+            position: Position { phase: Phase::Streaming, ..position },
+            current: None,
+            output,
+        }
+    }
+
+    /// Answers a `Message::Relation`, which needs the catalog.
+    pub fn define(&mut self, oid: u32, table: Option<Table>) {
+        self.tables.insert(oid, table);
+    }
+
+    pub fn apply(&mut self, lsn: Lsn, message: Message) -> Result<()> {
+        let (has_transactions, output) = (self.output.settings.has_transactions, &mut self.output);
+        match message {
+            Message::Begin { micros, xid } => {
+                output.place = Place { lsn, xid: Some(xid), micros, origin: None, ..output.place };
+                (output.counts, output.total) = (BTreeMap::new(), 0);
+                let begin = Change { xid, lsn, number: 0, kind: "BEGIN" };
+                self.current = Some(begin);
+                if has_transactions && !self.position.covers(&begin) {
+                    output.records.push(output.events.boundary(&output.place, None));
+                    self.position.change = Some(begin);
+                }
+            }
+            Message::Commit { end } => {
+                (output.place.lsn, output.place.last_commit) = (end, Some(end));
+                output.records.extend(
+                    has_transactions.then(|| output.events.boundary(&output.place, Some(&output.counts))),
+                );
+                (output.place.xid, self.current) = (None, None);
+                self.position =
+                    Position { commit: end, change: None, micros: output.place.micros, ..self.position };
+            }
+            Message::Origin { lsn, name } => output.place.origin = Some((name.to_owned(), lsn)),
+            Message::Row { oid, operation, old, new } => {
+                let kind = match operation {
+                    Operation::Insert => "INSERT",
+                    Operation::Update => "UPDATE",
+                    Operation::Delete => "DELETE",
+                };
+                self.change_of_table(lsn, kind, oid, |output, table| output.row(table, operation, old, new))?;
+            }
+            Message::Truncate(oids) => {
+                for oid in oids {
+                    self.change_of_table(lsn, "TRUNCATE", oid, |output, table| {
+                        output.event(
+                            table,
+                            Event {
+                                operation: "t",
+                                key: Data::default(),
+                                before: Value::Null,
+                                after: Value::Null,
+                                header: None,
+                            },
+                        );
+                        Ok(())
+                    })?;
+                }
+            }
+            Message::Emitted { prefix, content } if self.current.is_some() => {
+                self.change(lsn, "MESSAGE", |changes| {
+                    changes.output.message(prefix, content);
+                    Ok(())
+                })?
+            }
+            Message::Emitted { prefix, content } => {
+                (output.place.lsn, output.place.last_commit) = (lsn, Some(lsn));
+                output.message(prefix, content);
+                self.position.commit = self.position.commit.max(lsn);
+            }
+            // this is what lets the slot of a quiet table advance
+            Message::Keepalive { .. } if self.current.is_none() => {
+                self.position.commit = self.position.commit.max(lsn)
+            }
+            Message::Keepalive { .. } | Message::Relation(_) | Message::Type => {}
+        }
+        Ok(())
+    }
+
+    fn change_of_table(
+        &mut self,
+        lsn: Lsn,
+        kind: &'static str,
+        oid: u32,
+        emit: impl FnOnce(&mut Output, &mut Table) -> Result<()>,
+    ) -> Result<()> {
+        self.change(lsn, kind, |changes| match changes.tables.get_mut(&oid) {
+            Some(Some(table)) => emit(&mut changes.output, table),
+            Some(None) => Ok(()),
+            None => {
+                Err(Error::Fatal(format!("Postgres sent a change of the table {oid} before its definition")))
+            }
+        })
+    }
+
+    fn change(
+        &mut self,
+        lsn: Lsn,
+        kind: &'static str,
+        emit: impl FnOnce(&mut Changes) -> Result<()>,
+    ) -> Result<()> {
+        let last = self
+            .current
+            .ok_or_else(|| Error::Fatal("Postgres sent a change outside a transaction".to_owned()))?;
+        let change = Change { lsn, kind, number: if last.lsn == lsn { last.number + 1 } else { 1 }, ..last };
+        (self.current, self.output.place.lsn) = (Some(change), lsn);
+        let before = self.output.records.len();
+        // a delivered change is still emitted, so that the later events of its transaction get their numbers
+        emit(self)?;
+        if self.position.covers(&change) {
+            self.output.records.truncate(before);
+        } else {
+            (self.position.change, self.position.micros) = (Some(change), self.output.place.micros);
+        }
+        Ok(())
+    }
+}
+
+impl Output {
+    fn row<'a>(
+        &mut self,
+        table: &mut Table,
+        operation: Operation,
+        mut old: Option<Tuple<'a>>,
+        new: Option<Tuple<'a>>,
+    ) -> Result<()> {
+        let created = |image: Image, header| Event {
+            operation: "c",
+            key: image.key,
+            before: Value::Null,
+            after: image.value,
+            header,
+        };
+        let deleted = |image: Image, header| Event {
+            operation: "d",
+            key: image.key,
+            before: image.value,
+            after: Value::Null,
+            header,
+        };
+        let is_new_key = |new: &Tuple| old.as_ref().is_some_and(|old| table.has_new_key(old, new));
+        let new = new.map(|new| with_unchanged(new, old.as_ref()));
+        let has_new_key = new.as_ref().is_some_and(is_new_key);
+        let before = old.as_mut().map(|old| table.image(old)).transpose()?;
+        let after = new.map(|mut new| table.image(&mut new)).transpose()?;
+        match (before, after) {
+            (Some(before), Some(after)) if has_new_key => {
+                let header = |name: &str, image: &Image| {
+                    Some(Header { name: name.to_owned(), value: image.key.clone() })
+                };
+                let (new_key, old_key) =
+                    (header("__debezium.newkey", &after), header("__debezium.oldkey", &before));
+                self.event(table, deleted(before, new_key));
+                self.event(table, created(after, old_key));
+            }
+            (Some(before), Some(after)) if self.settings.skips_unchanged && before.value == after.value => {}
+            (before, Some(after)) if operation == Operation::Update => {
+                let before = before.map_or(Value::Null, |image| image.value);
+                self.event(
+                    table,
+                    Event { operation: "u", key: after.key, before, after: after.value, header: None },
+                );
+            }
+            (_, Some(after)) => self.event(table, created(after, None)),
+            (Some(before), None) => self.event(table, deleted(before, None)),
+            (None, None) => {}
+        }
+        Ok(())
+    }
+
+    fn event(&mut self, table: &Table, event: Event) {
+        if self.settings.skipped.contains(event.operation) {
+            return;
+        }
+        let has_tombstone = event.operation == "d" && self.settings.has_tombstones;
+        let transaction = self.count(|| table.definition.id());
+        let record = self.events.change(table, event, &self.place, transaction);
+        let tombstone = has_tombstone.then(|| Record {
+            headers: record.headers.clone(),
+            ..Record::new(record.topic.clone(), record.key.clone(), Data::default())
+        });
+        self.records.push(record);
+        self.records.extend(tombstone);
+    }
+
+    fn message(&mut self, prefix: &str, content: &[u8]) {
+        if self.settings.selection.messages.accepts(prefix) {
+            let transaction = self.count(|| "LOGICAL_DECODING_MESSAGE".to_owned());
+            self.records.push(self.events.message(prefix, content, &self.place, transaction));
+        }
+    }
+
+    /// The field `transaction` of the next event.
+    fn count(&mut self, table: impl FnOnce() -> String) -> Value {
+        if !self.settings.has_transactions || self.place.xid.is_none() {
+            return Value::Null;
+        }
+        let count = self.counts.entry(table()).or_default();
+        *count += 1;
+        self.total += 1;
+        Value::Struct(vec![self.place.transaction_id(), Value::Int64(self.total), Value::Int64(*count)])
+    }
+}
+
+/// Takes the large values that an update has not changed from the old row, if it has them.
+fn with_unchanged<'a>(mut new: Tuple<'a>, old: Option<&Tuple<'a>>) -> Tuple<'a> {
+    for (cell, known) in new.cells.iter_mut().zip(old.into_iter().flat_map(|old| &old.cells)) {
+        if let (Cell::Unchanged, Cell::Text(_)) = (*cell, known) {
+            *cell = *known;
+        }
+    }
+    new
+}

@@ -1,0 +1,93 @@
+//! How far the source has come, and the same as an offset in Debezium's format. Pure.
+
+use serde_json::{Value as Json, json};
+
+use super::pgoutput::Lsn;
+
+/// The last delivered change of a transaction that is not completely delivered.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub struct Change {
+    pub xid: u32,
+    pub lsn: Lsn,
+    /// Its number among the changes at `lsn`, from 1, since COPY logs many rows at once. 0 for the begin.
+    pub number: u64,
+    /// Debezium's `messageType`.
+    pub kind: &'static str,
+}
+
+#[derive(Clone, Copy, PartialEq, Debug, Default)]
+pub enum Phase {
+    InSnapshot,
+    AfterSnapshot,
+    #[default]
+    Streaming,
+}
+
+#[derive(Clone, Copy, PartialEq, Debug, Default)]
+pub struct Position {
+    /// All transactions that were committed before it are delivered. The stream continues here.
+    pub commit: Lsn,
+    pub change: Option<Change>,
+    pub phase: Phase,
+    /// The time of the last transaction or of the snapshot, since 1970.
+    pub micros: i64,
+}
+
+impl Position {
+    /// `None` if the offset has no position in the log.
+    pub fn from_offset(offset: &Json) -> Option<Position> {
+        let number = |name: &str| offset[name].as_i64();
+        let commit = number("lsn_commit").or(number("lsn_proc")).or(number("lsn"))?;
+        // Debezium 2 wrote `true`
+        let is_snapshot = offset["snapshot"] == "INITIAL" || offset["snapshot"] == true;
+        let phase = match (
+            is_snapshot,
+            offset["snapshot_completed"] == true || offset["last_snapshot_record"] == true,
+        ) {
+            (true, false) => Phase::InSnapshot,
+            (true, true) => Phase::AfterSnapshot,
+            (false, _) => Phase::Streaming,
+        };
+        let change = || {
+            let name = offset["messageType"].as_str().unwrap_or("INSERT");
+            let kinds = ["BEGIN", "INSERT", "UPDATE", "DELETE", "TRUNCATE", "MESSAGE"];
+            let kind = kinds.into_iter().find(|kind| *kind == name)?;
+            let count =
+                if kind == "BEGIN" { 0 } else { offset["lsn_events_processed"].as_u64().unwrap_or(1) };
+            Some(Change {
+                xid: number("txId")?.try_into().ok()?,
+                lsn: number("lsn_proc")?,
+                number: count,
+                kind,
+            })
+        };
+        Some(Position { commit, change: change(), phase, micros: number("ts_usec").unwrap_or(0) })
+    }
+
+    pub fn to_offset(self) -> Json {
+        let Position { commit, micros, .. } = self;
+        match (self.phase, self.change) {
+            (Phase::Streaming, Some(Change { xid, lsn, number, kind })) => json!({
+                "lsn": lsn, "lsn_proc": lsn, "lsn_commit": commit, "lsn_events_processed": number,
+                "messageType": kind, "txId": xid, "ts_usec": micros,
+            }),
+            (Phase::Streaming, None) => json!({
+                "lsn": commit, "lsn_proc": commit, "lsn_commit": commit, "messageType": "COMMIT", "ts_usec": micros,
+            }),
+            (phase, _) => {
+                let is_over = phase == Phase::AfterSnapshot;
+                json!({
+                    "lsn": commit, "ts_usec": micros,
+                    "snapshot": "INITIAL", "snapshot_completed": is_over, "last_snapshot_record": is_over,
+                })
+            }
+        }
+    }
+
+    /// Whether `change` is delivered. The server sends a transaction again from its begin.
+    pub fn covers(&self, change: &Change) -> bool {
+        self.change.is_some_and(|last| {
+            last.xid == change.xid && (change.lsn, change.number) <= (last.lsn, last.number)
+        })
+    }
+}

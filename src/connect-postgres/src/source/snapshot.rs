@@ -1,0 +1,192 @@
+//! Reads the rows of all captured tables in one transaction, a batch at a time.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_connect_api::{Error, Record, Result, Value};
+use postgres_protocol::escape::{escape_identifier, escape_literal};
+
+use super::events::{Event, Events, Place, mark_snapshot};
+use super::names::matches_any;
+use super::pgoutput::{Cell, Relation, Tuple};
+use super::settings::Settings;
+use super::table::Table;
+use super::{BATCH_BYTES, catalog};
+use crate::connection::Connection;
+use crate::frame::{self, Failure, Frame};
+use crate::qualified;
+
+pub struct Snapshot {
+    settings: Arc<Settings>,
+    waiting: VecDeque<Relation>,
+    reading: Option<Reading>,
+    /// The last row. Its mark depends on what follows it.
+    held: Option<Held>,
+    pub place: Place,
+    pub is_complete: bool,
+}
+
+struct Reading {
+    table: Table,
+    /// For each column of the query, its position in the table.
+    columns: Vec<Option<usize>>,
+    has_rows: bool,
+}
+
+struct Held {
+    record: Record,
+    is_first: bool,
+    starts_table: bool,
+}
+
+/// A table was dropped or altered after the snapshot began, so a new snapshot will succeed.
+fn outdated(failure: Failure) -> Error {
+    let is_outdated = failure.is_one_of(&["42P01", "42703", "3F000"]);
+    match Error::from(failure) {
+        Error::Fatal(text) if is_outdated => {
+            Error::Retriable(format!("A table has changed during the snapshot. {text}"))
+        }
+        other => other,
+    }
+}
+
+impl Snapshot {
+    /// Begins the transaction, with the view of an `exported` snapshot if there is one.
+    pub async fn begin(
+        connection: &mut Connection,
+        settings: &Arc<Settings>,
+        exported: Option<&str>,
+        mut place: Place,
+    ) -> Result<Snapshot> {
+        let import = exported
+            .map(|name| format!("SET TRANSACTION SNAPSHOT {};", escape_literal(name)))
+            .unwrap_or_default();
+        connection.query("BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY").await?;
+        let sql = format!(
+            "{import} SET LOCAL statement_timeout = 0; SET LOCAL idle_in_transaction_session_timeout = 0; \
+             SELECT txid_snapshot_xmax(txid_current_snapshot()) % 4294967296"
+        );
+        let [xid] = connection.row(&sql).await?;
+        place.xid = xid.parse().ok();
+        let (mut tables, only) = (catalog::tables(connection, settings).await?, &settings.snapshot.tables);
+        tables.retain(|table| {
+            only.is_empty() || matches_any(only, &format!("{}.{}", table.schema, table.name))
+        });
+        for table in tables.iter().filter(|_| settings.snapshot.locks_all) {
+            connection
+                .query(&format!("SELECT FROM {} LIMIT 0", qualified(&table.schema, &table.name)))
+                .await
+                .map_err(outdated)?;
+        }
+        Ok(Snapshot {
+            settings: settings.clone(),
+            waiting: tables.into(),
+            reading: None,
+            held: None,
+            place,
+            is_complete: false,
+        })
+    }
+
+    /// The next records. The transaction has ended when `is_complete` is set.
+    pub async fn read(
+        &mut self,
+        connection: &mut Connection,
+        events: &Events,
+        wait: Duration,
+    ) -> Result<Vec<Record>> {
+        let (mut records, mut bytes) = (Vec::new(), 0);
+        while records.len() < self.settings.batch_records && bytes < BATCH_BYTES {
+            let Some(reading) = &mut self.reading else {
+                if let Some(relation) = self.waiting.pop_front() {
+                    self.reading = Some(self.start_table(connection, relation).await?);
+                    continue;
+                }
+                connection.query("COMMIT").await?;
+                records.extend(self.held.take().map(|held| held.release("last")));
+                self.is_complete = true;
+                break;
+            };
+            let frame = match connection.buffered()? {
+                Some(frame) => frame,
+                None if records.is_empty() => connection.next().await?,
+                None if connection.fill(wait).await? > 0 => continue,
+                None => break,
+            };
+            match frame {
+                Frame { tag: b'T', body } => {
+                    let columns = &reading.table.definition.columns;
+                    let position = |name| columns.iter().position(|column| column.name == name);
+                    reading.columns = frame::column_names(&body)?.into_iter().map(position).collect();
+                }
+                Frame { tag: b'D', body } => {
+                    bytes += body.len();
+                    let (record, starts_table) =
+                        (reading.record(&body, events, &self.place)?, !reading.has_rows);
+                    reading.has_rows = true;
+                    let held = Held { record, is_first: self.held.is_none(), starts_table };
+                    records.extend(self.held.replace(held).map(|held| held.followed(starts_table)));
+                }
+                Frame { tag: b'Z', .. } => self.reading = None,
+                _ => {}
+            }
+        }
+        Ok(records)
+    }
+
+    async fn start_table(&self, connection: &mut Connection, relation: Relation) -> Result<Reading> {
+        let (oid, name) = (relation.oid, qualified(&relation.schema, &relation.name));
+        let table = Table::new(
+            catalog::definition(connection, relation, &self.settings.modes).await?,
+            &self.settings,
+        )?;
+        let columns = table.definition.columns.iter().enumerate().filter(|(index, _)| table.reads(*index));
+        let list = columns.map(|(_, column)| escape_identifier(&column.name)).collect::<Vec<_>>().join(", ");
+        let select = format!("SELECT {list} FROM {name}");
+        // The empty query takes the lock. A table that was rewritten before would look empty to this transaction.
+        let sql = format!(
+            "{select} LIMIT 0; SELECT relfilenode <> pg_relation_filenode(oid) FROM pg_class WHERE oid = {oid}"
+        );
+        let [is_rewritten] = connection.row(&sql).await.map_err(outdated)?;
+        if is_rewritten == "t" {
+            return Err(Error::Retriable(format!("The table {name} was rewritten during the snapshot")));
+        }
+        connection
+            .start(self.settings.snapshot.queries.get(&table.definition.id()).unwrap_or(&select))
+            .await?;
+        Ok(Reading { table, columns: Vec::new(), has_rows: false })
+    }
+}
+
+impl Reading {
+    fn record(&mut self, body: &[u8], events: &Events, place: &Place) -> Result<Record> {
+        let mut cells = vec![Cell::Null; self.table.definition.columns.len()];
+        for (column, value) in self.columns.iter().zip(frame::data_row(body)?) {
+            if let (Some(column), Some(text)) = (column, value) {
+                cells[*column] = Cell::Text(text);
+            }
+        }
+        let image = self.table.image(&mut Tuple { cells, is_whole: true })?;
+        let event =
+            Event { operation: "r", key: image.key, before: Value::Null, after: image.value, header: None };
+        Ok(events.change(&self.table, event, place, Value::Null))
+    }
+}
+
+impl Held {
+    fn followed(self, by_other_table: bool) -> Record {
+        let mark = match (self.is_first, by_other_table, self.starts_table) {
+            (true, _, _) => "first",
+            (_, true, _) => "last_in_data_collection",
+            (_, _, true) => "first_in_data_collection",
+            _ => "true",
+        };
+        self.release(mark)
+    }
+
+    fn release(mut self, mark: &str) -> Record {
+        mark_snapshot(&mut self.record, mark);
+        self.record
+    }
+}

@@ -1,0 +1,228 @@
+//! A captured table: its topic, its schemas, and the keys and values of its rows. Pure.
+
+use std::sync::Arc;
+
+use milena_connect_api::{Data, Error, Field, Result, Schema, Type, Value};
+
+use super::events;
+use super::names::{self, matches_any};
+use super::pgoutput::{Cell, Tuple};
+use super::settings::{Mask, Settings};
+use super::types::Kind;
+
+#[derive(Clone, PartialEq, Debug)]
+pub struct Column {
+    pub name: String,
+    /// `None` if its type is left out.
+    pub kind: Option<Kind>,
+    pub is_optional: bool,
+    /// As SQL.
+    pub default: Option<String>,
+}
+
+#[derive(Clone, PartialEq, Debug)]
+pub struct Definition {
+    pub schema: String,
+    pub name: String,
+    /// In the order of the cells of a row.
+    pub columns: Vec<Column>,
+    /// Positions in `columns`.
+    pub key: Vec<usize>,
+}
+
+impl Definition {
+    /// `schema.table`, as patterns see it.
+    pub fn id(&self) -> String {
+        format!("{}.{}", self.schema, self.name)
+    }
+}
+
+/// How a column becomes a field.
+struct Reading {
+    column: usize,
+    kind: Kind,
+    mask: Option<Mask>,
+    /// For a required field, its value if the server has not sent the column.
+    required: Option<Value>,
+}
+
+pub struct Table {
+    pub definition: Definition,
+    pub topic: Arc<str>,
+    pub envelope: Arc<Schema>,
+    settings: Arc<Settings>,
+    key_schema: Option<Arc<Schema>>,
+    key: Vec<Reading>,
+    value: Vec<Reading>,
+    has_warned: bool,
+}
+
+/// A row of an event.
+pub struct Image {
+    pub key: Data,
+    pub value: Value,
+}
+
+impl Table {
+    pub fn new(definition: Definition, settings: &Arc<Settings>) -> Result<Table> {
+        let (naming, selection, id) = (&settings.naming, &settings.selection, definition.id());
+        let topic = names::topic(
+            &[naming.prefix.as_str(), &definition.schema, &definition.name].join(&naming.delimiter),
+        );
+        let name = |part: &str| naming.schemas.apply(&format!("{topic}.{part}"), true);
+        let ids: Vec<String> =
+            definition.columns.iter().map(|column| format!("{id}.{}", column.name)).collect();
+        let mut key = Vec::new();
+        for pattern in &selection.keys {
+            let matching: Vec<usize> = (0..ids.len())
+                .filter(|index| pattern.is_match(&ids[*index]) && !key.contains(index))
+                .collect();
+            key.extend(matching);
+        }
+        let key = if key.is_empty() { &definition.key } else { &key };
+        let (key, key_fields): (Vec<_>, Vec<_>) =
+            key.iter().filter_map(|&index| reading(&definition, index, None, settings)).unzip();
+        let mask = |id: &str| {
+            selection.masks.iter().find(|(patterns, _)| matches_any(patterns, id)).map(|(_, mask)| *mask)
+        };
+        let included = ids.iter().enumerate().filter(|(_, id)| selection.columns.accepts(id));
+        let (value, fields): (Vec<_>, Vec<_>) =
+            included.filter_map(|(index, id)| reading(&definition, index, mask(id), settings)).unzip();
+        let mut sorted: Vec<&str> = fields.iter().map(|field| field.name.as_str()).collect();
+        sorted.sort_unstable();
+        if let Some(pair) = sorted.windows(2).find(|pair| pair[0] == pair[1]) {
+            return Err(Error::Fatal(format!(
+                "Two columns of {id} get the field name {}; use the adjustment mode avro_unicode",
+                pair[0]
+            )));
+        }
+        let row = Schema::new(Type::Struct(fields)).named(name("Value")).or_null();
+        let envelope = Arc::new(events::envelope_schema(row).named(name("Envelope")));
+        let key_schema =
+            (!key.is_empty()).then(|| Arc::new(Schema::new(Type::Struct(key_fields)).named(name("Key"))));
+        Ok(Table {
+            definition,
+            topic: topic.into(),
+            envelope,
+            settings: settings.clone(),
+            key_schema,
+            key,
+            value,
+            has_warned: false,
+        })
+    }
+
+    /// Whether the column is in the key or the value.
+    pub fn reads(&self, column: usize) -> bool {
+        self.key.iter().chain(&self.value).any(|reading| reading.column == column)
+    }
+
+    /// Whether an update has changed the key. A replica identity without the key does not tell.
+    pub fn has_new_key(&self, old: &Tuple, new: &Tuple) -> bool {
+        let mut columns = self.key.iter().map(|reading| reading.column);
+        (old.is_whole || columns.clone().all(|column| old.cells.get(column) != Some(&Cell::Null)))
+            && columns.any(|column| old.cells.get(column) != new.cells.get(column))
+    }
+
+    /// The key and value of a row. The schemas are widened if the row needs it.
+    pub fn image(&mut self, tuple: &mut Tuple) -> Result<Image> {
+        if tuple.cells.len() != self.definition.columns.len() {
+            return Err(Error::Fatal(format!(
+                "A row of {} does not have the columns of its table",
+                self.definition.id()
+            )));
+        }
+        loop {
+            let key = self
+                .key_schema
+                .as_ref()
+                .map(|schema| self.fields(&self.key, tuple).map(|key| Data::new(schema, key)));
+            match key.transpose().and_then(|key| {
+                Ok(Image { key: key.unwrap_or_default(), value: self.fields(&self.value, tuple)? })
+            }) {
+                Ok(image) => return Ok(image),
+                Err(column) => self.make_fit(column, &mut tuple.cells[column])?,
+            }
+        }
+    }
+
+    /// Fails with the first column that does not fit its field.
+    fn fields(&self, readings: &[Reading], tuple: &Tuple) -> std::result::Result<Value, usize> {
+        let (modes, mut values) = (&self.settings.modes, Vec::with_capacity(readings.len()));
+        for reading in readings {
+            let absent = || reading.required.clone().unwrap_or_default();
+            let value = match tuple.cells[reading.column] {
+                Cell::Text(text) => reading.kind.value(text, modes).ok_or(reading.column)?,
+                Cell::Null if tuple.is_whole && reading.required.is_some() => return Err(reading.column),
+                Cell::Null => absent(),
+                Cell::Unchanged => reading.kind.unavailable(modes).unwrap_or_else(absent),
+            };
+            values.push(match reading.mask {
+                None => value,
+                Some(mask) => masked(value, mask),
+            });
+        }
+        Ok(Value::Struct(values))
+    }
+
+    /// The catalog is newer or older than a change: a column may have allowed nulls, and an enum may have grown.
+    fn make_fit(&mut self, index: usize, cell: &mut Cell) -> Result<()> {
+        let column = &mut self.definition.columns[index];
+        match *cell {
+            Cell::Text(text) if column.kind.as_mut().is_some_and(|kind| kind.widen(text)) => {}
+            Cell::Text(_) => {
+                let name = column.name.clone();
+                let problem = format!(
+                    "A value of {}.{name} does not fit its field with these handling modes",
+                    self.definition.id()
+                );
+                if self.settings.is_strict {
+                    return Err(Error::Fatal(problem));
+                }
+                if !std::mem::replace(&mut self.has_warned, true) {
+                    tracing::warn!("{problem}. Such values are written as null.");
+                }
+                *cell = Cell::Null;
+                return Ok(());
+            }
+            _ => column.is_optional = true,
+        }
+        *self = Table { has_warned: self.has_warned, ..Table::new(self.definition.clone(), &self.settings)? };
+        Ok(())
+    }
+}
+
+fn reading(
+    definition: &Definition,
+    index: usize,
+    mask: Option<Mask>,
+    settings: &Settings,
+) -> Option<(Reading, Field)> {
+    let (column, modes) = (definition.columns.get(index)?, &settings.modes);
+    let kind = column.kind.clone()?;
+    let default = column.default.as_ref().and_then(|sql| kind.default(sql, modes));
+    let required = (!column.is_optional).then(|| default.clone().unwrap_or_else(|| kind.zero(modes)));
+    let schema = Schema { optional: column.is_optional, default, ..kind.schema(modes) };
+    let mask = mask.filter(|mask| match mask {
+        Mask::Stars(_) => schema.kind == Type::String,
+        Mask::Truncate(_) => schema.kind == Type::String || kind == Kind::Bytea,
+    });
+    let schema = match mask {
+        Some(Mask::Stars(_)) => schema.with_parameter("masked", "true"),
+        Some(Mask::Truncate(length)) => schema.with_parameter("truncateLength", length.to_string()),
+        None => schema,
+    };
+    Some((
+        Reading { column: index, kind, mask, required },
+        Field::new(settings.naming.fields.apply(&column.name, false), schema),
+    ))
+}
+
+fn masked(value: Value, mask: Mask) -> Value {
+    match (mask, value) {
+        (Mask::Stars(count), _) => Value::String("*".repeat(count)),
+        (Mask::Truncate(length), Value::String(text)) => Value::String(text.chars().take(length).collect()),
+        (Mask::Truncate(length), Value::Bytes(bytes)) => Value::Bytes(bytes.slice(..length.min(bytes.len()))),
+        (_, other) => other,
+    }
+}

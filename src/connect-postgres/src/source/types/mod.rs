@@ -1,0 +1,220 @@
+//! The column types of Postgres, and the schemas and values that Debezium gives them. Pure.
+
+mod defaults;
+mod geometry;
+mod number;
+mod resolve;
+#[cfg(test)]
+mod tests;
+mod text;
+mod time;
+
+use std::sync::Arc;
+
+use base64::Engine;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE};
+use milena_connect_api::{Schema, Type, Value};
+
+pub use geometry::Shape;
+pub use resolve::{TypeInfo, Types};
+pub use text::from_hex;
+
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub enum Decimals {
+    Precise,
+    Double,
+    Text,
+}
+
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub enum Binary {
+    Bytes,
+    Base64,
+    Base64Url,
+    Hex,
+}
+
+/// The form of a date, time or timestamp. Dates are days in all but `Iso`.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub enum Unit {
+    /// Milliseconds, as Connect's own logical types.
+    Connect,
+    Millis,
+    Micros,
+    Nanos,
+    Iso,
+}
+
+/// The settings that decide on the form of values.
+#[derive(Clone, Debug)]
+pub struct Modes {
+    pub decimals: Decimals,
+    pub binary: Binary,
+    pub money_places: i32,
+    /// The decimal places of money in the server's locale.
+    pub server_money_places: i32,
+    /// `None` chooses by the precision of the column.
+    pub time: Option<Unit>,
+    pub timestamp: Option<Unit>,
+    pub is_interval_text: bool,
+    pub is_hstore_map: bool,
+    pub includes_unknown: bool,
+    pub placeholder: Vec<u8>,
+}
+
+/// The type of a column.
+#[derive(Clone, PartialEq, Debug)]
+pub enum Kind {
+    Boolean,
+    Int16,
+    Int32,
+    Int64,
+    Float32,
+    Float64,
+    /// With the name of its logical type, if it has one.
+    Text(Option<&'static str>),
+    Enum(Vec<String>),
+    /// With its precision and scale, if they are fixed.
+    Numeric(Option<(i32, i32)>),
+    Money,
+    Bytea,
+    /// Its text is passed on as binary.
+    Unknown,
+    Bits(i32),
+    Date(Unit),
+    Time(Unit),
+    Timestamp(Unit),
+    ZonedTime,
+    /// With its decimal places.
+    ZonedTimestamp(usize),
+    Interval,
+    Hstore,
+    Shape(Shape),
+    /// Of pgvector, with the kind of its items.
+    Vector(Box<Kind>),
+    Array {
+        items: Box<Kind>,
+        has_nulls: bool,
+    },
+}
+
+impl Binary {
+    pub fn schema(self) -> Schema {
+        Schema::new(if self == Binary::Bytes { Type::Bytes } else { Type::String })
+    }
+
+    pub fn value(self, bytes: Vec<u8>) -> Value {
+        match self {
+            Binary::Bytes => Value::Bytes(bytes.into()),
+            Binary::Base64 => Value::String(STANDARD.encode(bytes)),
+            Binary::Base64Url => Value::String(URL_SAFE.encode(bytes)),
+            Binary::Hex => Value::String(crate::to_hex(&bytes).collect()),
+        }
+    }
+}
+
+impl Kind {
+    /// The schema of a required field.
+    pub fn schema(&self, modes: &Modes) -> Schema {
+        match self {
+            Kind::Boolean => Schema::new(Type::Boolean),
+            Kind::Int16 => Schema::new(Type::Int16),
+            Kind::Int32 => Schema::new(Type::Int32),
+            Kind::Int64 => Schema::new(Type::Int64),
+            Kind::Float32 => Schema::new(Type::Float32),
+            Kind::Float64 => Schema::new(Type::Float64),
+            Kind::Text(None) => Schema::new(Type::String),
+            Kind::Text(Some(name)) => Schema::logical(Type::String, name),
+            Kind::Enum(labels) => Schema::logical(Type::String, "io.debezium.data.Enum")
+                .with_parameter("allowed", labels.join(",")),
+            Kind::Numeric(size) => number::numeric_schema(*size, modes.decimals),
+            Kind::Money if modes.decimals == Decimals::Precise => Schema::decimal(modes.money_places),
+            Kind::Money => number::numeric_schema(None, modes.decimals),
+            Kind::Bytea | Kind::Unknown => modes.binary.schema(),
+            Kind::Bits(length) => Schema::logical(Type::Bytes, "io.debezium.data.Bits")
+                .with_parameter("length", length.to_string()),
+            Kind::Date(unit) => time::date_schema(*unit),
+            Kind::Time(unit) => time::schema(*unit, "Time", Type::Int32),
+            Kind::Timestamp(unit) => time::schema(*unit, "Timestamp", Type::Int64),
+            Kind::ZonedTime => Schema::logical(Type::String, "io.debezium.time.ZonedTime"),
+            Kind::ZonedTimestamp(_) => Schema::logical(Type::String, "io.debezium.time.ZonedTimestamp"),
+            Kind::Interval if modes.is_interval_text => {
+                Schema::logical(Type::String, "io.debezium.time.Interval")
+            }
+            Kind::Interval => Schema::logical(Type::Int64, "io.debezium.time.MicroDuration"),
+            Kind::Hstore if modes.is_hstore_map => Schema::new(Type::Map(
+                Arc::new(Schema::new(Type::String)),
+                Arc::new(Schema::new(Type::String).or_null()),
+            )),
+            Kind::Hstore => Schema::logical(Type::String, "io.debezium.data.Json"),
+            Kind::Shape(shape) => shape.schema(),
+            Kind::Vector(items) => {
+                let name = if **items == Kind::Float32 {
+                    "io.debezium.data.FloatVector"
+                } else {
+                    "io.debezium.data.DoubleVector"
+                };
+                Schema::logical(Type::Array(Arc::new(items.schema(modes))), name)
+            }
+            Kind::Array { items, has_nulls } => {
+                Schema::new(Type::Array(Arc::new(Schema { optional: *has_nulls, ..items.schema(modes) })))
+            }
+        }
+    }
+
+    /// The value of what Postgres prints, or `None` if the schema cannot hold it.
+    pub fn value(&self, text: &str, modes: &Modes) -> Option<Value> {
+        Some(match self {
+            Kind::Boolean => Value::Boolean(matches!(text, "t" | "true" | "1")),
+            Kind::Int16 => Value::Int16(text.parse().ok()?),
+            Kind::Int32 => Value::Int32(text.parse().ok()?),
+            Kind::Int64 => Value::Int64(text.parse().ok()?),
+            Kind::Float32 => Value::Float32(text.parse().ok()?),
+            Kind::Float64 => Value::Float64(text.parse().ok()?),
+            Kind::Enum(labels) if !labels.iter().any(|label| label == text) => return None,
+            Kind::Text(_) | Kind::Enum(_) => Value::String(text.to_owned()),
+            Kind::Numeric(size) => number::numeric(text, size.map(|(_, scale)| scale), modes.decimals)?,
+            Kind::Money => number::money(text, modes)?,
+            Kind::Bytea => modes.binary.value(from_hex(text.strip_prefix("\\x")?)?),
+            Kind::Unknown => modes.binary.value(text.into()),
+            Kind::Bits(_) => text::bits(text),
+            Kind::Date(unit) => time::date(text, *unit)?,
+            Kind::Time(unit) => time::time(text, *unit)?,
+            Kind::Timestamp(unit) => time::timestamp(text, *unit)?,
+            Kind::ZonedTime => time::zoned_time(text)?,
+            Kind::ZonedTimestamp(places) => time::zoned_timestamp(text, *places)?,
+            Kind::Interval => time::interval(text, modes.is_interval_text)?,
+            Kind::Hstore => text::hstore(text::pairs(text)?, modes.is_hstore_map),
+            Kind::Shape(shape) => shape.value(text)?,
+            Kind::Vector(items) => Value::Array(
+                text.trim_matches(['[', ']'])
+                    .split(',')
+                    .map(|item| items.value(item, modes))
+                    .collect::<Option<_>>()?,
+            ),
+            Kind::Array { items, has_nulls } => {
+                let value = |item: Option<String>| {
+                    item.map_or(has_nulls.then_some(Value::Null), |text| items.value(&text, modes))
+                };
+                Value::Array(text::items(text)?.into_iter().map(value).collect::<Option<_>>()?)
+            }
+        })
+    }
+
+    /// Changes the kind so that it may hold `text`: a new label, or a null in an array. False if nothing changed.
+    pub fn widen(&mut self, text: &str) -> bool {
+        match self {
+            Kind::Enum(labels) if !labels.iter().any(|label| label == text) => {
+                labels.push(text.to_owned());
+                true
+            }
+            Kind::Array { items, has_nulls } => {
+                text::items(text).into_iter().flatten().fold(false, |has_changed, item| {
+                    has_changed
+                        | item.map_or_else(|| !std::mem::replace(has_nulls, true), |text| items.widen(&text))
+                })
+            }
+            _ => false,
+        }
+    }
+}

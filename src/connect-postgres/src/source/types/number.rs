@@ -1,0 +1,115 @@
+//! The types `numeric` and `money`.
+
+use bytes::Bytes;
+use milena_connect_api::{Field, Schema, Type, Value};
+use num_bigint::BigInt;
+
+use super::{Decimals, Modes};
+
+/// Postgres has at most 131,072 digits before the point and 16,383 after it.
+const MAX_CHARACTERS: usize = 150_000;
+
+pub fn numeric_schema(size: Option<(i32, i32)>, mode: Decimals) -> Schema {
+    match (mode, size) {
+        (Decimals::Double, _) => Schema::new(Type::Float64),
+        (Decimals::Text, _) => Schema::new(Type::String),
+        (_, Some((precision, scale))) => {
+            Schema::decimal(scale).with_parameter("connect.decimal.precision", precision.to_string())
+        }
+        (_, None) => {
+            let fields = vec![
+                Field::new("scale", Schema::new(Type::Int32)),
+                Field::new("value", Schema::new(Type::Bytes)),
+            ];
+            let doc = Some("Variable scaled decimal".to_owned());
+            Schema { doc, ..Schema::logical(Type::Struct(fields), "io.debezium.data.VariableScaleDecimal") }
+        }
+    }
+}
+
+/// A number without an exponent. Its fraction has no trailing zeros.
+struct Digits<'a> {
+    is_negative: bool,
+    whole: &'a str,
+    fraction: &'a str,
+}
+
+impl<'a> Digits<'a> {
+    fn parse(text: &'a str) -> Option<Digits<'a>> {
+        let unsigned = text.strip_prefix('-').unwrap_or(text);
+        let (whole, fraction) = unsigned.split_once('.').unwrap_or((unsigned, ""));
+        let is_number =
+            !whole.is_empty() && whole.bytes().chain(fraction.bytes()).all(|byte| byte.is_ascii_digit());
+        let digits = Digits {
+            is_negative: unsigned.len() < text.len(),
+            whole,
+            fraction: fraction.trim_end_matches('0'),
+        };
+        (is_number && text.len() <= MAX_CHARACTERS).then_some(digits)
+    }
+
+    /// The number times 10^`scale` in two's complement, if that is an integer.
+    fn unscaled(&self, scale: i32) -> Option<Bytes> {
+        let places = usize::try_from(scale).unwrap_or(0);
+        let zeros = places.checked_sub(self.fraction.len())?;
+        let dropped = scale.min(0).unsigned_abs() as usize;
+        let whole = &self.whole[..self.whole.len().saturating_sub(dropped)];
+        let digits = whole.bytes().chain(self.fraction.bytes()).chain(std::iter::repeat_n(b'0', zeros));
+        if whole.len() + places > 38 {
+            let number = BigInt::parse_bytes(&digits.collect::<Vec<u8>>(), 10)?;
+            return Some(if self.is_negative { -number } else { number }.to_signed_bytes_be().into());
+        }
+        let number = digits.fold(0i128, |sum, digit| sum * 10 + i128::from(digit - b'0'));
+        let number = if self.is_negative { -number } else { number };
+        let sign_bits = number.leading_zeros().max(number.leading_ones()) as usize;
+        Some(Bytes::copy_from_slice(&number.to_be_bytes()[(sign_bits - 1) / 8..]))
+    }
+}
+
+pub fn numeric(text: &str, scale: Option<i32>, mode: Decimals) -> Option<Value> {
+    Some(match (mode, text) {
+        (Decimals::Double, _) => Value::Float64(text.parse().ok()?),
+        (Decimals::Text, "NaN") => Value::String("NAN".to_owned()),
+        (Decimals::Text, "Infinity") => Value::String("POSITIVE_INFINITY".to_owned()),
+        (Decimals::Text, "-Infinity") => Value::String("NEGATIVE_INFINITY".to_owned()),
+        (Decimals::Text, _) => {
+            let Digits { is_negative, whole, fraction } = Digits::parse(text)?;
+            Value::String(match scale.and_then(|scale| usize::try_from(scale).ok()) {
+                // a default may have fewer places than its column
+                Some(places @ 1..) => {
+                    format!("{}{whole}.{fraction:0<places$}", if is_negative { "-" } else { "" })
+                }
+                _ => text.to_owned(),
+            })
+        }
+        (Decimals::Precise, _) => {
+            let digits = Digits::parse(text)?;
+            let places = scale.unwrap_or(digits.fraction.len() as i32);
+            let bytes = Value::Bytes(digits.unscaled(places)?);
+            if scale.is_some() { bytes } else { Value::Struct(vec![Value::Int32(places), bytes]) }
+        }
+    })
+}
+
+/// Symbols and separators depend on the locale, so only the digits and the sign count.
+pub fn money(text: &str, modes: &Modes) -> Option<Value> {
+    let mut digits = text.bytes().filter(u8::is_ascii_digit);
+    let units =
+        digits.try_fold(0u64, |sum, digit| sum.checked_mul(10)?.checked_add(u64::from(digit - b'0')))?;
+    let is_precise = modes.decimals == Decimals::Precise;
+    let places = if is_precise {
+        modes.server_money_places.min(modes.money_places)
+    } else {
+        modes.server_money_places
+    };
+    let power = |exponent: i32| 10u64.checked_pow(exponent.try_into().ok()?);
+    let (divisor, one) = (power(modes.server_money_places - places)?, power(places)?);
+    let rounded = units.checked_add(divisor / 2)? / divisor;
+    let (sign, width) = (if text.contains(['-', '(']) { "-" } else { "" }, places as usize);
+    let plain = if places == 0 {
+        format!("{sign}{rounded}")
+    } else {
+        format!("{sign}{}.{:0width$}", rounded / one, rounded % one)
+    };
+    numeric(&plain, is_precise.then_some(modes.money_places), modes.decimals)
+}

@@ -1,0 +1,176 @@
+//! Dates, times and intervals, from the styles `ISO` and `postgres`.
+
+use milena_connect_api::{DATE, Schema, Type, Value};
+
+use super::Unit;
+use crate::calendar::{self, DAY, FIRST_DAY, FIRST_MILLISECOND, LAST_DAY, LAST_MILLISECOND, SECOND};
+
+/// A twelfth of 365.25 days.
+const MONTH: i64 = 2_629_800 * SECOND;
+
+pub fn date_schema(unit: Unit) -> Schema {
+    match unit {
+        Unit::Connect => Schema::logical(Type::Int32, DATE),
+        Unit::Iso => Schema::logical(Type::String, "io.debezium.time.IsoDate"),
+        _ => Schema::logical(Type::Int32, "io.debezium.time.Date"),
+    }
+}
+
+/// The schema of `Time` or `Timestamp`, whose milliseconds have the type `millis`.
+pub fn schema(unit: Unit, what: &str, millis: Type) -> Schema {
+    let (kind, prefix) = match unit {
+        Unit::Connect => (millis, "org.apache.kafka.connect.data."),
+        Unit::Millis => (millis, "io.debezium.time."),
+        Unit::Micros => (Type::Int64, "io.debezium.time.Micro"),
+        Unit::Nanos => (Type::Int64, "io.debezium.time.Nano"),
+        Unit::Iso => (Type::String, "io.debezium.time.Iso"),
+    };
+    Schema::logical(kind, &format!("{prefix}{what}"))
+}
+
+/// Reads the parts of a value in their order.
+struct Parts<'a>(&'a [u8]);
+
+impl Parts<'_> {
+    fn skip(&mut self, byte: u8) -> bool {
+        self.0.first() == Some(&byte) && self.0.split_off_first().is_some()
+    }
+
+    /// A number of 1 to `most` digits.
+    fn number(&mut self, most: usize) -> Option<i64> {
+        let count = self.0.iter().take(most).take_while(|byte| byte.is_ascii_digit()).count();
+        (count > 0).then_some(
+            self.0.split_off(..count)?.iter().fold(0, |sum, digit| sum * 10 + i64::from(digit - b'0')),
+        )
+    }
+
+    fn after(&mut self, separator: u8) -> Option<i64> {
+        if self.skip(separator) { self.number(2) } else { None }
+    }
+
+    /// Days since 1970.
+    fn date(&mut self) -> Option<i64> {
+        let year = self.number(7)? as i32;
+        let year = if self.0.ends_with(b" BC") { 1 - year } else { year };
+        Some(calendar::days(year, self.after(b'-')? as u8, self.after(b'-')? as u8))
+    }
+
+    /// The microseconds of `H[:MM[:SS[.ffffff]]]`.
+    fn time(&mut self) -> Option<i64> {
+        let seconds =
+            self.number(9)? * 3600 + self.after(b':').unwrap_or(0) * 60 + self.after(b':').unwrap_or(0);
+        if !self.skip(b'.') {
+            return Some(seconds * SECOND);
+        }
+        let before = self.0.len();
+        let fraction = self.number(6)?;
+        Some(seconds * SECOND + fraction * 10i64.pow((6 - (before - self.0.len())) as u32))
+    }
+
+    /// A time with an optional sign, such as the offset of a zone.
+    fn signed_time(&mut self) -> Option<i64> {
+        let sign = if self.skip(b'+') || !self.skip(b'-') { 1 } else { -1 };
+        Some(sign * self.time()?)
+    }
+
+    /// Days since 1970 and microseconds of the day, in UTC.
+    fn timestamp(&mut self) -> Option<(i64, i64)> {
+        let days = self.date()?;
+        self.skip(b' ');
+        let micros = self.time()? - self.signed_time().unwrap_or(0);
+        Some((days + micros.div_euclid(DAY), micros.rem_euclid(DAY)))
+    }
+}
+
+/// ISO 8601 in UTC, with a date, a time or both.
+fn iso(days: Option<i64>, micros: Option<i64>, places: usize) -> Value {
+    let mut text = String::with_capacity(32);
+    if let Some(date) = days.map(calendar::date) {
+        text.extend((date.0 < 0).then_some('-').or((date.0 > 9999).then_some('+')));
+        calendar::push_date(&mut text, date);
+        text.extend(micros.map(|_| 'T'));
+    }
+    if let Some(micros) = micros {
+        calendar::push_time(&mut text, micros, places);
+    }
+    text.push('Z');
+    Value::String(text)
+}
+
+pub fn date(text: &str, unit: Unit) -> Option<Value> {
+    let days = match text {
+        "infinity" => LAST_DAY,
+        "-infinity" => FIRST_DAY,
+        _ => Parts(text.as_bytes()).date()?,
+    };
+    Some(if unit == Unit::Iso { iso(Some(days), None, 0) } else { Value::Int32(days.try_into().ok()?) })
+}
+
+pub fn time(text: &str, unit: Unit) -> Option<Value> {
+    let micros = Parts(text.as_bytes()).time().filter(|&micros| micros <= DAY)?;
+    Some(match unit {
+        Unit::Connect | Unit::Millis => Value::Int32((micros / 1000) as i32),
+        Unit::Micros => Value::Int64(micros),
+        Unit::Nanos => Value::Int64(micros * 1000),
+        Unit::Iso => iso(None, Some(micros % DAY), 0),
+    })
+}
+
+pub fn timestamp(text: &str, unit: Unit) -> Option<Value> {
+    let split = |millis: i64| (millis.div_euclid(DAY / 1000), millis.rem_euclid(DAY / 1000) * 1000);
+    let (days, micros) = match (text, unit) {
+        ("infinity", Unit::Micros | Unit::Nanos) => return Some(Value::Int64(i64::MAX)),
+        ("-infinity", Unit::Micros | Unit::Nanos) => return Some(Value::Int64(i64::MIN)),
+        ("infinity", _) => split(LAST_MILLISECOND),
+        ("-infinity", _) => split(FIRST_MILLISECOND),
+        _ => Parts(text.as_bytes()).timestamp()?,
+    };
+    let number = match unit {
+        Unit::Connect | Unit::Millis => i128::from(days) * i128::from(DAY / 1000) + i128::from(micros / 1000),
+        Unit::Micros => i128::from(days) * i128::from(DAY) + i128::from(micros),
+        Unit::Nanos => (i128::from(days) * i128::from(DAY) + i128::from(micros)) * 1000,
+        Unit::Iso => return Some(iso(Some(days), Some(micros), 0)),
+    };
+    number.try_into().ok().map(Value::Int64)
+}
+
+pub fn zoned_time(text: &str) -> Option<Value> {
+    let mut parts = Parts(text.as_bytes());
+    let (local, offset) = (parts.time()?, parts.signed_time()?);
+    Some(iso(None, Some(if (local, offset) == (DAY, 0) { DAY } else { (local - offset).rem_euclid(DAY) }), 0))
+}
+
+pub fn zoned_timestamp(text: &str, places: usize) -> Option<Value> {
+    if text.ends_with("infinity") {
+        return Some(Value::String(text.to_owned()));
+    }
+    let (days, micros) = Parts(text.as_bytes()).timestamp()?;
+    Some(iso(Some(days), Some(micros), places))
+}
+
+/// From a text such as `1 year -2 mons +3 days -04:05:06.78`.
+pub fn interval(text: &str, is_text: bool) -> Option<Value> {
+    let (mut years, mut months, mut days, mut micros) = (0i32, 0i32, 0i32, 0);
+    let mut words = text.split(' ');
+    while let Some(word) = words.next() {
+        match words.next().map(|unit| unit.trim_end_matches('s')) {
+            Some("year") => years = word.parse().ok()?,
+            Some("mon") => months = word.parse().ok()?,
+            Some("day") => days = word.parse().ok()?,
+            Some(_) => return None,
+            None => micros = Parts(word.as_bytes()).signed_time()?,
+        }
+    }
+    if !is_text {
+        let months = (i64::from(years) * 12 + i64::from(months)).checked_mul(MONTH)?;
+        return Some(Value::Int64(
+            months.checked_add(i64::from(days).checked_mul(DAY)?)?.checked_add(micros)?,
+        ));
+    }
+    let (hours, minutes, rest) =
+        (micros / (3600 * SECOND), micros / (60 * SECOND) % 60, micros % (60 * SECOND));
+    let seconds =
+        format!("{}{}.{:06}", if rest < 0 { "-" } else { "" }, rest.abs() / SECOND, rest.abs() % SECOND);
+    let seconds = seconds.trim_end_matches('0').trim_end_matches('.');
+    Some(Value::String(format!("P{years}Y{months}M{days}DT{hours}H{minutes}M{seconds}S")))
+}
