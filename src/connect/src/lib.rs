@@ -1,1 +1,34 @@
-//! The Connect runtime.
+//! A Connect worker: runs connectors for any Kafka cluster, with Kafka Connect's REST API, keys and topics.
+//!
+//! [`Worker::start`] takes a [`WorkerConfig`] and the plugins that it may run. `examples/worker.rs` is a whole
+//! program with a source of its own.
+//!
+//! # Inside
+//!
+//! Workers share only their topics (`store`) and a group (`group`); they never call each other. Any of them answers
+//! a request (`rest`) and changes the configurations (`change`). The leader of the group spreads the tasks
+//! (`assignment`), each worker runs its share (`supervisor`, `task`) and publishes their states (`reporter`).
+
+mod assignment;
+mod change;
+mod clients;
+mod failure;
+mod group;
+mod plugins;
+mod reporter;
+mod rest;
+mod secrets;
+mod settings;
+mod store;
+mod supervisor;
+mod task;
+#[cfg(test)]
+mod tests;
+mod topic_creation;
+mod validate;
+mod worker;
+
+pub use settings::{StartError, WorkerConfig};
+pub use worker::Worker;
+
+const VERSION: &str = env!("CARGO_PKG_VERSION");

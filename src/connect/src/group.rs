@@ -1,0 +1,265 @@
+//! The membership of a worker in its group, with the classic protocol. Tasks keep running during a rebalance.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_client::{Client, ClientError};
+use milena_rpc::{RpcClient, RpcConfig};
+use milena_runtime::{Lane, select};
+use milena_types::{ErrorCode, Instant};
+use milena_wire::Str;
+use milena_wire::messages::find_coordinator_request::FindCoordinatorRequest;
+use milena_wire::messages::heartbeat_request::HeartbeatRequest;
+use milena_wire::messages::join_group_request::{JoinGroupRequest, JoinGroupRequestProtocol};
+use milena_wire::messages::join_group_response::JoinGroupResponseMember;
+use milena_wire::messages::leave_group_request::LeaveGroupRequest;
+use milena_wire::messages::sync_group_request::{SyncGroupRequest, SyncGroupRequestAssignment};
+use serde::Serialize;
+
+use crate::assignment::{Assignment, Member, TaskId};
+use crate::worker::{self, Inner};
+
+const PROTOCOL_TYPE: &str = "connect";
+/// Not one of Kafka Connect's: its workers would assign Java connectors to these, so a mixed group is refused.
+const PROTOCOL: &str = "milena";
+const BACKOFF: Duration = Duration::from_millis(300);
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The result of a rebalance.
+pub(crate) struct Membership {
+    pub generation: i32,
+    pub is_leader: bool,
+    pub own: BTreeSet<TaskId>,
+    pub assignment: Assignment,
+    /// The version of the configurations up to which changes need no further rebalance.
+    version: i64,
+}
+
+struct Group {
+    worker: Arc<Inner>,
+    client: Client,
+    group_id: Str,
+    member_id: Str,
+    connection: Option<RpcClient>,
+    /// When the coordinator last confirmed the membership.
+    confirmed: Instant,
+    needs_join: bool,
+}
+
+/// Keeps the membership until the worker stops and its tasks have ended.
+pub(crate) async fn run(worker: Arc<Inner>) {
+    let mut group = Group {
+        client: worker::client(&worker.runtime, &worker.config, Lane::Control),
+        group_id: Str::copy_from(&worker.config.group),
+        member_id: Str::default(),
+        connection: None,
+        confirmed: worker.runtime.clock.now(),
+        needs_join: true,
+        worker: worker.clone(),
+    };
+    let has_stopped = || worker.local.with_now(|local| local.is_stopping && local.running.is_empty());
+    select! {
+        () = worker.changed.until(has_stopped) => {}
+        () = group.stay() => {}
+    }
+    // otherwise the session expires
+    let _ = worker.runtime.timeout(LEAVE_TIMEOUT, group.leave()).await;
+}
+
+impl Group {
+    async fn stay(&mut self) {
+        let mut logged = String::new();
+        loop {
+            let result = if self.needs_join { self.join().await } else { self.heartbeat().await };
+            let Err(error) = result else { continue };
+            match error.code() {
+                Some(ErrorCode::RebalanceInProgress | ErrorCode::MemberIdRequired) => {
+                    (self.needs_join, self.confirmed) = (true, self.worker.runtime.clock.now());
+                    continue;
+                }
+                Some(ErrorCode::UnknownMemberId) => {
+                    self.member_id = Str::default();
+                    self.lose_tasks();
+                }
+                Some(ErrorCode::IllegalGeneration) => self.lose_tasks(),
+                code => {
+                    self.connection = None;
+                    let message = match code {
+                        Some(ErrorCode::InconsistentGroupProtocol) => {
+                            "it has members of another kind, such as Java workers; stop them first".to_owned()
+                        }
+                        _ => error.to_string(),
+                    };
+                    if message != logged && !code.is_some_and(ErrorCode::is_retriable) {
+                        tracing::warn!("Connect waits for its group {:?}: {message}", &*self.group_id);
+                        logged = message;
+                    }
+                }
+            }
+            if self.worker.runtime.clock.now().since(self.confirmed) > self.worker.config.session_timeout {
+                self.lose_tasks();
+            }
+            self.worker.runtime.sleep(BACKOFF).await;
+        }
+    }
+
+    fn lose_tasks(&mut self) {
+        self.needs_join = true;
+        self.worker.update(|local| local.membership = None);
+    }
+
+    async fn coordinator(&mut self) -> Result<RpcClient, ClientError> {
+        if let Some(connection) = &self.connection {
+            return Ok(connection.clone());
+        }
+        let any = self.client.any_connection().await?;
+        let request = FindCoordinatorRequest { key: self.group_id.clone(), ..Default::default() };
+        let found = any.call_at(any.versions().pick_up_to::<FindCoordinatorRequest>(3)?, &request).await?;
+        check("finding the coordinator", found.error_code)?;
+        let config = RpcConfig {
+            // JoinGroup is answered when all members have joined
+            request_timeout: self.worker.config.rebalance_timeout + Duration::from_secs(5),
+            connect_timeout: Duration::from_secs(5),
+            lane: Lane::Control,
+            ..RpcConfig::new("milena-connect")
+        };
+        let port = u16::try_from(found.port).unwrap_or_default();
+        let connection = RpcClient::connect_with(&self.worker.runtime, &found.host, port, &config).await?;
+        Ok(self.connection.insert(connection).clone())
+    }
+
+    async fn join(&mut self) -> Result<(), ClientError> {
+        let (connection, worker) = (self.coordinator().await?, self.worker.clone());
+        let version = worker.configs.with(|configs| configs.version);
+        let held = worker.local.with_now(|local| {
+            let own = local.membership.iter().flat_map(|membership| &membership.own);
+            own.chain(local.running.keys()).cloned().collect()
+        });
+        let metadata = to_json(&Member { worker_id: worker.id.clone(), held });
+        let request = JoinGroupRequest {
+            group_id: self.group_id.clone(),
+            session_timeout_ms: worker.config.session_timeout.as_millis() as i32,
+            rebalance_timeout_ms: worker.config.rebalance_timeout.as_millis() as i32,
+            member_id: self.member_id.clone(),
+            protocol_type: PROTOCOL_TYPE.into(),
+            protocols: vec![JoinGroupRequestProtocol {
+                name: PROTOCOL.into(),
+                metadata,
+                ..Default::default()
+            }],
+            ..Default::default()
+        };
+        let joined = connection.call(&request).await?;
+        if [0, ErrorCode::MemberIdRequired.code()].contains(&joined.error_code) {
+            self.member_id = joined.member_id.clone();
+        }
+        check("joining", joined.error_code)?;
+        let is_leader = joined.leader == joined.member_id;
+        let request = SyncGroupRequest {
+            group_id: self.group_id.clone(),
+            generation_id: joined.generation_id,
+            member_id: self.member_id.clone(),
+            protocol_type: Some(PROTOCOL_TYPE.into()),
+            protocol_name: Some(PROTOCOL.into()),
+            assignments: if is_leader { self.assign(&joined.members) } else { Vec::new() },
+            ..Default::default()
+        };
+        let synced = connection.call(&request).await?;
+        check("receiving the assignment", synced.error_code)?;
+        let assignment: Assignment = serde_json::from_slice(&synced.assignment)
+            .map_err(|_| ClientError::Incomplete("receiving the assignment".to_owned()))?;
+        let membership = Membership {
+            generation: joined.generation_id,
+            is_leader,
+            own: assignment.members.get(&*self.member_id).map(|own| own.held.clone()).unwrap_or_default(),
+            version: version.max(assignment.version),
+            assignment,
+        };
+        (self.needs_join, self.confirmed) = (false, worker.runtime.clock.now());
+        worker.update(|local| {
+            local.membership = Some(Arc::new(membership));
+            (local.has_joined, local.reports.is_urgent) = (true, true);
+        });
+        Ok(())
+    }
+
+    /// A leader whose configurations are behind joins again when it has read the rest.
+    fn assign(&self, members: &[JoinGroupResponseMember]) -> Vec<SyncGroupRequestAssignment> {
+        let worker = &self.worker;
+        let parse = |member: &JoinGroupResponseMember| {
+            (member.member_id.to_string(), serde_json::from_slice(&member.metadata).unwrap_or_default())
+        };
+        let parsed: BTreeMap<String, Member> = members.iter().map(parse).collect();
+        let (version, wanted) =
+            worker.configs.with(|configs| (configs.version, worker.plugins.tasks(configs)));
+        let leader = worker.id.clone();
+        let assignment = to_json(&Assignment { version, leader, ..Assignment::new(&parsed, &wanted) });
+        let for_member = |member: &JoinGroupResponseMember| SyncGroupRequestAssignment {
+            member_id: member.member_id.clone(),
+            assignment: assignment.clone(),
+            ..Default::default()
+        };
+        members.iter().map(for_member).collect()
+    }
+
+    /// Waits for the next heartbeat, or until a rebalance is due.
+    async fn heartbeat(&mut self) -> Result<(), ClientError> {
+        let worker = self.worker.clone();
+        let membership = worker.membership().expect("a worker without a membership joins");
+        let next = self.confirmed.after(worker.config.heartbeat_interval);
+        select! {
+            () = worker.changed.until(|| is_rebalance_due(&worker, &membership)) => {
+                self.needs_join = true;
+                return Ok(());
+            }
+            () = worker.runtime.sleep_until(next) => {}
+        }
+        let request = HeartbeatRequest {
+            group_id: self.group_id.clone(),
+            generation_id: membership.generation,
+            member_id: self.member_id.clone(),
+            ..Default::default()
+        };
+        let connection = self.coordinator().await?;
+        let answer =
+            worker.runtime.timeout(worker.config.session_timeout / 2, connection.call(&request)).await;
+        let late = |_| ClientError::TimedOut { what: "a heartbeat".to_owned(), last: "no answer".to_owned() };
+        check("sending a heartbeat", answer.map_err(late)??.error_code)?;
+        self.confirmed = worker.runtime.clock.now();
+        Ok(())
+    }
+
+    async fn leave(&mut self) -> Result<(), ClientError> {
+        // a JoinGroup may be waiting on the old connection
+        self.connection = None;
+        let connection = self.coordinator().await?;
+        let (group_id, member_id) = (self.group_id.clone(), self.member_id.clone());
+        let request = LeaveGroupRequest { group_id, member_id, ..Default::default() };
+        connection.call_at(connection.versions().pick_up_to::<LeaveGroupRequest>(2)?, &request).await?;
+        Ok(())
+    }
+}
+
+/// Every member notices both reasons itself, so a rebalance does not wait for heartbeats.
+fn is_rebalance_due(worker: &Inner, membership: &Membership) -> bool {
+    let assignment = &membership.assignment;
+    if !assignment.withheld.is_empty() {
+        return worker.local.with_now(|local| local.running.keys().all(|task| membership.own.contains(task)));
+    }
+    worker.configs.with(|configs| {
+        configs.version > membership.version
+            && worker.plugins.tasks(configs) != assignment.tasks().cloned().collect()
+    })
+}
+
+fn check(what: &str, code: i16) -> Result<(), ClientError> {
+    match ErrorCode::from_wire(code).unwrap_or(ErrorCode::UnknownServerError) {
+        ErrorCode::None => Ok(()),
+        code => Err(ClientError::Api { what: what.to_owned(), code, message: None }),
+    }
+}
+
+fn to_json(value: &impl Serialize) -> bytes::Bytes {
+    serde_json::to_vec(value).expect("all keys are strings").into()
+}

@@ -1,0 +1,68 @@
+//! The connector classes of a worker, and the tasks that follow from a configuration.
+
+use std::collections::BTreeSet;
+
+use milena_connect_api::{Config, Open, Plugin};
+
+use crate::assignment::TaskId;
+use crate::store::configs::{Configs, Connector, Target};
+
+/// The most tasks of all connectors together. An assignment lists them, and must fit into one record.
+pub(crate) const TASKS_MAX: usize = 1000;
+
+pub(crate) struct Plugins(pub Vec<Plugin>);
+
+impl Plugins {
+    /// By the full name, the part after the last dot, or that without `Connector`. A short name must be unique.
+    pub fn find(&self, name: &str) -> Option<&Plugin> {
+        let mut aliased = self.0.iter().filter(|plugin| {
+            let simple = plugin.class.rsplit('.').next().unwrap_or_default();
+            simple == name || simple.strip_suffix("Connector") == Some(name)
+        });
+        let unique = aliased.next().filter(|_| aliased.next().is_none());
+        self.0.iter().find(|plugin| plugin.class == name).or(unique)
+    }
+
+    /// The plugin of a connector, or why there is none.
+    pub fn of(&self, config: &Config) -> Result<&Plugin, String> {
+        let class = config.get("connector.class").ok_or("The configuration has no connector.class")?;
+        self.find(class).ok_or_else(|| {
+            let all: Vec<&str> = self.0.iter().map(|plugin| plugin.class).collect();
+            format!(
+                "Failed to find any class that implements Connector and which name matches {class}, \
+                 available connectors are: {}",
+                all.join(", ")
+            )
+        })
+    }
+
+    /// The `type` in the REST API.
+    pub fn kind(&self, config: &Config) -> &'static str {
+        self.of(config).map_or("unknown", kind)
+    }
+
+    /// The number of tasks that `config` has unless it is stopped.
+    pub fn capacity(&self, config: &Config) -> usize {
+        let most = self.of(config).map_or(0, |plugin| plugin.max_tasks);
+        config.parse("tasks.max").unwrap_or(1).min(most).min(TASKS_MAX)
+    }
+
+    pub fn task_count(&self, connector: &Connector) -> usize {
+        if connector.target == Target::Stopped { 0 } else { self.capacity(&connector.config) }
+    }
+
+    pub fn tasks(&self, configs: &Configs) -> BTreeSet<TaskId> {
+        let of_connector = |(name, connector): (&String, _)| {
+            let name = name.clone();
+            (0..self.task_count(connector)).map(move |task| TaskId { connector: name.clone(), task })
+        };
+        configs.connectors.iter().flat_map(of_connector).collect()
+    }
+}
+
+pub(crate) fn kind(plugin: &Plugin) -> &'static str {
+    match plugin.open {
+        Open::Source(_) => "source",
+        Open::Sink(_) => "sink",
+    }
+}

@@ -1,0 +1,247 @@
+//! The settings of a worker: the keys of `connect-distributed.properties`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_client::{HostPort, TopicName};
+use milena_config::{ConfigSources, Endpoint, HttpConfig, Origin, Setting, Settings, broker_key};
+use milena_connect_api::{Config, Error, Key, KeyType, Problem};
+use milena_connect_convert::{Converter, DEFAULT_HEADER_CONVERTER};
+
+use crate::clients::{self, ClientSettings};
+use crate::secrets::{NoSources, Providers};
+
+const JSON: &str = "org.apache.kafka.connect.json.JsonConverter";
+
+const fn key(name: &'static str, kind: KeyType) -> Key {
+    Key::optional(name, kind, "")
+}
+
+const KEYS: &[Key] = &[
+    key("bootstrap.servers", KeyType::List).or("127.0.0.1:9092"),
+    key("group.id", KeyType::String).or("connect-cluster"),
+    key("config.storage.topic", KeyType::String).or("connect-configs"),
+    key("config.storage.replication.factor", KeyType::Short).at_least(-1),
+    key("offset.storage.topic", KeyType::String).or("connect-offsets"),
+    key("offset.storage.replication.factor", KeyType::Short).at_least(-1),
+    key("offset.storage.partitions", KeyType::Int).at_least(-1).or("25"),
+    key("status.storage.topic", KeyType::String).or("connect-status"),
+    key("status.storage.replication.factor", KeyType::Short).at_least(-1),
+    key("status.storage.partitions", KeyType::Int).at_least(-1).or("5"),
+    key("key.converter", KeyType::Class).or(JSON),
+    key("value.converter", KeyType::Class).or(JSON),
+    key("header.converter", KeyType::Class).or(DEFAULT_HEADER_CONVERTER),
+    key("offset.flush.interval.ms", KeyType::Int).at_least(0).or("1000"),
+    key("session.timeout.ms", KeyType::Int).at_least(1).or("10000"),
+    key("heartbeat.interval.ms", KeyType::Int).at_least(1).or("3000"),
+    key("rebalance.timeout.ms", KeyType::Int).at_least(1).or("60000"),
+    key("task.shutdown.graceful.timeout.ms", KeyType::Int).at_least(0).or("5000"),
+    key("exactly.once.source.support", KeyType::String)
+        .one_of(&["enabled", "preparing", "disabled"])
+        .or("enabled"),
+    key("listeners", KeyType::List),
+    key("rest.advertised.host.name", KeyType::String),
+    key("rest.advertised.port", KeyType::Int).at_least(1),
+    key("topic.creation.enable", KeyType::Boolean).or("true"),
+    key("topic.tracking.enable", KeyType::Boolean).or("true"),
+    key("topic.tracking.allow.reset", KeyType::Boolean).or("true"),
+    key("connector.client.config.override.policy", KeyType::String).one_of(&["All", "None"]).or("All"),
+    key("config.providers", KeyType::List),
+];
+
+/// Keys below these belong to converters, providers, topics and the HTTP server.
+const PREFIXES: &[&str] = &[
+    "key.converter.",
+    "value.converter.",
+    "header.converter.",
+    "config.providers.",
+    "config.storage.",
+    "offset.storage.",
+    "status.storage.",
+    "milena.http.",
+];
+
+/// Why a worker cannot start, in one sentence.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct StartError(pub(crate) String);
+
+/// One of the topics that hold the state of a cluster of workers.
+#[derive(Clone)]
+pub(crate) struct StorageTopic {
+    pub name: TopicName,
+    pub partitions: i32,
+    /// `None`: that of the brokers' offsets topic.
+    pub replication_factor: Option<i16>,
+    pub configs: Config,
+}
+
+/// The settings of a worker.
+#[derive(Clone)]
+pub struct WorkerConfig {
+    /// `bootstrap.servers`.
+    pub bootstrap: Vec<HostPort>,
+    /// `listeners`: the addresses of the REST API; 127.0.0.1:8083 by default.
+    pub listeners: Vec<Endpoint>,
+    /// One sentence for each key that has no effect.
+    pub warnings: Vec<String>,
+    pub(crate) values: Config,
+    pub(crate) http: HttpConfig,
+    pub(crate) providers: Providers,
+    pub(crate) group: String,
+    pub(crate) configs: StorageTopic,
+    pub(crate) offsets: StorageTopic,
+    pub(crate) statuses: StorageTopic,
+    pub(crate) flush_interval: Duration,
+    pub(crate) session_timeout: Duration,
+    pub(crate) heartbeat_interval: Duration,
+    pub(crate) rebalance_timeout: Duration,
+    pub(crate) shutdown_timeout: Duration,
+    pub(crate) exactly_once: bool,
+}
+
+impl WorkerConfig {
+    /// Reads `settings`, of which later ones win; every key has a default. Fails for an invalid value, and for
+    /// security that is not supported. Config providers find nothing.
+    pub fn new(settings: Vec<Setting>) -> Result<WorkerConfig, StartError> {
+        WorkerConfig::with_sources(settings, Arc::new(NoSources))
+    }
+
+    /// Like [`WorkerConfig::new`]. Config providers read from `sources`, now and whenever a task starts.
+    pub fn with_sources(
+        settings: Vec<Setting>,
+        sources: Arc<dyn ConfigSources + Send + Sync>,
+    ) -> Result<WorkerConfig, StartError> {
+        let providers = Providers::new(&settings, sources).map_err(StartError)?;
+        let written: Config = settings.into_iter().map(|setting| (setting.key, setting.value)).collect();
+        let resolved = providers.resolve(&written);
+        let config = match resolved.problems.first() {
+            Some(problem) => Err(problem.clone().into()),
+            None => WorkerConfig::of(resolved.config.with_defaults(KEYS), providers),
+        };
+        config.map_err(|error| StartError(resolved.secrets.hide(&error.to_string())))
+    }
+
+    fn of(values: Config, providers: Providers) -> Result<WorkerConfig, Error> {
+        let mut problems = values.problems("", KEYS);
+        problems.extend(unsupported_security(&values));
+        problems.extend(ClientSettings::default().apply(&values, "").invalid);
+        problems.extend(Converter::problems(&values));
+        if let Some(problem) = problems.into_iter().next() {
+            return Err(problem.into());
+        }
+        let millis = |key| values.parse(key).map(Duration::from_millis);
+        let config = WorkerConfig {
+            bootstrap: items(&values, "bootstrap.servers", |text| text.parse().map_err(|e| format!("{e}")))?,
+            listeners: match values.get("listeners") {
+                Some(_) => items(&values, "listeners", listener)?,
+                None => vec![Endpoint { host: "127.0.0.1".to_owned(), port: 8083 }],
+            },
+            warnings: values.0.keys().filter(|key| !has_effect(key)).map(|key| ignored(key)).collect(),
+            http: http(&values)?,
+            providers,
+            group: values.parse("group.id")?,
+            configs: StorageTopic { partitions: 1, ..storage(&values, "config")? },
+            offsets: storage(&values, "offset")?,
+            statuses: storage(&values, "status")?,
+            flush_interval: millis("offset.flush.interval.ms")?,
+            session_timeout: millis("session.timeout.ms")?,
+            heartbeat_interval: millis("heartbeat.interval.ms")?,
+            rebalance_timeout: millis("rebalance.timeout.ms")?,
+            shutdown_timeout: millis("task.shutdown.graceful.timeout.ms")?,
+            exactly_once: is(&values, "exactly.once.source.support", "enabled"),
+            values,
+        };
+        config.conflict().map_or(Ok(config), |message| Err(Error::Fatal(message.to_owned())))
+    }
+
+    fn conflict(&self) -> Option<&'static str> {
+        let [configs, offsets, statuses] = [&self.configs.name, &self.offsets.name, &self.statuses.name];
+        if configs == offsets || configs == statuses || offsets == statuses {
+            Some("config.storage.topic, offset.storage.topic and status.storage.topic must differ")
+        } else if self.heartbeat_interval >= self.session_timeout {
+            Some("heartbeat.interval.ms must be less than session.timeout.ms")
+        } else if self.group.is_empty() || self.group.len() > 1000 {
+            Some("group.id must have 1 to 1000 bytes")
+        } else {
+            None
+        }
+    }
+}
+
+/// Whether `key` has `value`, in any case.
+pub(crate) fn is(config: &Config, key: &str, value: &str) -> bool {
+    config.get(key).is_some_and(|set| set.eq_ignore_ascii_case(value))
+}
+
+fn items<T>(values: &Config, key: &str, parse: fn(&str) -> Result<T, String>) -> Result<Vec<T>, Error> {
+    let parse = |text| parse(text).map_err(|reason| Problem::invalid(key, text, reason).into());
+    match values.list(key) {
+        empty if empty.is_empty() => Err(Error::Fatal(format!("`{key}` is empty"))),
+        texts => texts.into_iter().map(parse).collect(),
+    }
+}
+
+fn listener(text: &str) -> Result<Endpoint, String> {
+    match text.split_once("://") {
+        Some((scheme, address)) if scheme.eq_ignore_ascii_case("http") => Endpoint::parse(address),
+        _ => Err("only http://host:port is supported".to_owned()),
+    }
+}
+
+fn http(values: &Config) -> Result<HttpConfig, Error> {
+    let own = values.0.iter().filter(|(key, _)| key.starts_with("milena.http."));
+    // a misspelt key must not switch authentication off
+    if let Some((key, _)) = own.clone().find(|(key, _)| broker_key(key).is_none()) {
+        return Err(Error::Fatal(format!("`{key}` is not a key of HTTP listeners")));
+    }
+    let origin = Origin::Environment("the worker's settings".into());
+    let own =
+        own.map(|(key, value)| Setting { key: key.clone(), value: value.clone(), origin: origin.clone() });
+    let http = Settings::from(own).and_then(|(settings, _)| HttpConfig::new(&settings));
+    http.map_err(|error| Error::Fatal(error.to_string()))
+}
+
+fn storage(values: &Config, what: &str) -> Result<StorageTopic, Error> {
+    let mut configs = values.under(&format!("{what}.storage."));
+    let mut take = |key: &str| configs.0.remove(key).unwrap_or_default().trim().to_owned();
+    let name = take("topic");
+    let invalid = |error| Problem::invalid(&format!("{what}.storage.topic"), &name, error);
+    let name = TopicName::new(&name).map_err(invalid)?;
+    let (partitions, replication_factor) = (take("partitions").parse(), take("replication.factor").parse());
+    Ok(StorageTopic {
+        name,
+        partitions: partitions.unwrap_or(1),
+        replication_factor: replication_factor.ok(),
+        configs,
+    })
+}
+
+/// Ignoring these keys would drop encryption or authentication.
+fn unsupported_security(values: &Config) -> impl Iterator<Item = Problem> {
+    let reason = |key: &str| match key {
+        "rest.extension.classes" if !values.list(key).is_empty() => {
+            Some("REST extensions are not supported; milena.http.users switches authentication on")
+        }
+        _ if key.ends_with("security.protocol") && !is_under_prefix(key) && !is(values, key, "PLAINTEXT") => {
+            Some("only PLAINTEXT is supported")
+        }
+        _ => None,
+    };
+    values.0.iter().filter_map(move |(key, value)| Some(Problem::invalid(key, value, reason(key)?)))
+}
+
+fn is_under_prefix(key: &str) -> bool {
+    PREFIXES.iter().any(|prefix| key.starts_with(prefix))
+}
+
+fn has_effect(name: &str) -> bool {
+    KEYS.iter().any(|key| key.name == name) || is_under_prefix(name) || clients::is_supported(name)
+}
+
+fn ignored(key: &str) -> String {
+    match key {
+        "plugin.path" => "`plugin.path` is ignored: Java plugins cannot be loaded".to_owned(),
+        _ => format!("`{key}` has no effect in this worker, and is ignored"),
+    }
+}

@@ -1,0 +1,124 @@
+//! The records of `status.storage.topic`: the states of connectors and tasks, and the topics that they use.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value as Json, json};
+
+use super::{Entry, State};
+use crate::assignment::TaskId;
+
+const LOG_LINES_MAX: usize = 50;
+const MESSAGE_BYTES_MAX: usize = 2000;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "UPPERCASE")]
+pub(crate) enum Phase {
+    #[default]
+    Unassigned,
+    Running,
+    Paused,
+    Failed,
+    Restarting,
+    Stopped,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct LogLine {
+    /// Milliseconds since 1970.
+    pub time: i64,
+    pub worker_id: String,
+    pub message: String,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Status {
+    pub state: Phase,
+    pub trace: Option<String>,
+    pub worker_id: String,
+    /// Kafka Connect ignores this field. Here the log moves with its task, and every worker can show it.
+    #[serde(default, skip_serializing_if = "VecDeque::is_empty")]
+    pub log: VecDeque<LogLine>,
+}
+
+/// Cuts a message, so that a status always fits into a record.
+pub(crate) fn shorten(mut message: String) -> String {
+    if message.len() > MESSAGE_BYTES_MAX {
+        message.truncate(message.floor_char_boundary(MESSAGE_BYTES_MAX));
+        message.push('…');
+    }
+    message
+}
+
+impl Status {
+    pub fn append(&mut self, time: i64, message: String) {
+        self.log.push_back(LogLine { time, worker_id: self.worker_id.clone(), message });
+        self.log.drain(..self.log.len().saturating_sub(LOG_LINES_MAX));
+    }
+
+    fn value(&self, generation: i32) -> Json {
+        let mut value = json!(self);
+        value["generation"] = generation.into();
+        value["version"] = crate::VERSION.into();
+        value
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct Statuses {
+    pub connectors: BTreeMap<String, Status>,
+    pub tasks: BTreeMap<TaskId, Status>,
+    /// Pairs of connector and topic.
+    pub topics: BTreeSet<(String, String)>,
+}
+
+impl State for Statuses {
+    const BARRIER: &str = "status-connector-";
+
+    fn apply(&mut self, _: i64, key: &str, value: Option<Json>) {
+        fn set<K: Ord>(all: &mut BTreeMap<K, Status>, key: K, value: Option<Json>) {
+            match value.and_then(|value| serde_json::from_value(value).ok()) {
+                Some(status) => all.insert(key, status),
+                None => all.remove(&key),
+            };
+        }
+        let after = |prefix| key.strip_prefix(prefix);
+        if let Some(name) = after("status-connector-") {
+            set(&mut self.connectors, name.to_owned(), value);
+        } else if let Some((name, task)) = after("status-task-").and_then(|id| id.rsplit_once('-')) {
+            let Ok(task) = task.parse() else { return };
+            set(&mut self.tasks, TaskId { connector: name.to_owned(), task }, value);
+        } else if let Some((topic, name)) = after("status-topic-").and_then(|id| id.split_once(":connector-"))
+        {
+            let pair = (name.to_owned(), topic.to_owned());
+            if value.is_some() {
+                self.topics.insert(pair)
+            } else {
+                self.topics.remove(&pair)
+            };
+        }
+    }
+}
+
+impl Statuses {
+    pub fn topics_of(&self, connector: &str) -> Vec<String> {
+        let pairs = self.topics.range((connector.to_owned(), String::new())..);
+        pairs.take_while(|(name, _)| name == connector).map(|(_, topic)| topic.clone()).collect()
+    }
+}
+
+pub(crate) fn connector(name: &str, status: Option<&Status>, generation: i32) -> Entry {
+    (format!("status-connector-{name}").into(), status.map(|status| status.value(generation)))
+}
+
+pub(crate) fn task(id: &TaskId, status: Option<&Status>, generation: i32) -> Entry {
+    (format!("status-task-{id}").into(), status.map(|status| status.value(generation)))
+}
+
+/// `used`: the task that found the topic and the time; `None` removes the topic.
+pub(crate) fn topic(connector: &str, topic: &str, used: Option<(usize, i64)>) -> Entry {
+    let value = used.map(|(task, time)| {
+        json!({ "topic": { "name": topic, "connector": connector, "task": task, "discoverTimestamp": time } })
+    });
+    (format!("status-topic-{topic}:connector-{connector}").into(), value)
+}

@@ -1,0 +1,167 @@
+//! The converters and transforms of a task, and what `errors.*` says about a record that they refuse.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use milena_connect_api::{Config, Data, Error, Header, Origin, Record, Result};
+use milena_connect_convert::{Converter, HeaderConverter, Transforms};
+use milena_types::Instant;
+
+use super::Task;
+use crate::settings::is;
+
+/// The error of a step on the way of a record.
+pub(super) struct Rejection {
+    /// As Kafka Connect names it in the headers of dead letters.
+    pub stage: &'static str,
+    pub class: String,
+    pub error: Error,
+}
+
+impl Rejection {
+    pub fn new(stage: &'static str, class: &str, error: Error) -> Rejection {
+        Rejection { stage, class: class.to_owned(), error }
+    }
+}
+
+type Step<T> = std::result::Result<T, Rejection>;
+
+/// The key, value and headers of a record in Kafka.
+pub(super) type Encoded = (Option<Bytes>, Option<Bytes>, Vec<milena_client::Header>);
+
+pub(super) struct Codec<'t> {
+    task: &'t Task,
+    key: Converter,
+    value: Converter,
+    headers: HeaderConverter,
+    transforms: Transforms,
+    /// `errors.retry.timeout`; `None`: without limit.
+    retry_timeout: Option<Duration>,
+    tolerates: bool,
+    logs: bool,
+    skipped: u64,
+}
+
+/// The failed attempts to convert one key or value.
+#[derive(Default)]
+struct Attempts {
+    count: u32,
+    first: Option<Instant>,
+}
+
+impl<'t> Codec<'t> {
+    pub fn new(task: &'t Task, config: &Config) -> Result<Codec<'t>> {
+        // as in Kafka Connect, so that a connector that is taken over keeps its format
+        let settings = |key: &str| {
+            let prefix = format!("{key}.");
+            let from = if config.get(key).is_some() { config } else { &task.worker.config.values };
+            if config.get(key).is_none() && !config.under(&prefix).0.is_empty() {
+                task.log(&format!("{prefix}* is ignored, because the connector does not set {key}"));
+            }
+            (from.get(key).unwrap_or_default(), from.under(&prefix))
+        };
+        let [key, value, headers] = ["key.converter", "value.converter", "header.converter"].map(settings);
+        Ok(Codec {
+            task,
+            key: Converter::new(task.runtime(), key.0, &key.1, true)?,
+            value: Converter::new(task.runtime(), value.0, &value.1, false)?,
+            headers: HeaderConverter::new(headers.0, &headers.1)?,
+            transforms: Transforms::new(config)?,
+            retry_timeout: config.parse("errors.retry.timeout").ok().map(Duration::from_millis),
+            tolerates: is(config, "errors.tolerance", "all"),
+            logs: config.flag("errors.log.enable"),
+            skipped: 0,
+        })
+    }
+
+    /// `None` if a transform drops the record.
+    pub fn transform(&mut self, record: Record, origin: Option<&Origin>) -> Step<Option<Record>> {
+        self.transforms
+            .apply(record, origin)
+            .map_err(|error| Rejection::new("TRANSFORMATION", &error.class, Error::Data(error.to_string())))
+    }
+
+    pub async fn encode(&mut self, record: &Record) -> Step<Encoded> {
+        let mut headers = Vec::with_capacity(record.headers.len());
+        for Header { name, value } in &record.headers {
+            let value = self.headers.encode(value).map_err(|error| self.header_rejection(error))?;
+            headers.push(milena_client::Header { key: name.clone().into(), value });
+        }
+        let key = self.encode_part(true, &record.topic, &record.key).await?;
+        Ok((key, self.encode_part(false, &record.topic, &record.value).await?, headers))
+    }
+
+    pub async fn decode(&mut self, origin: &Origin, raw: &milena_client::Record) -> Step<Record> {
+        let mut headers = Vec::with_capacity(raw.headers.len());
+        for milena_client::Header { key, value } in &raw.headers {
+            let value = self.headers.decode(value.clone()).map_err(|error| self.header_rejection(error))?;
+            headers.push(Header { name: String::from_utf8_lossy(key).into_owned(), value });
+        }
+        Ok(Record {
+            topic: origin.topic.clone(),
+            partition: Some(origin.partition),
+            timestamp: Some(raw.timestamp.get()).filter(|timestamp| *timestamp >= 0),
+            key: self.decode_part(true, &origin.topic, &raw.key).await?,
+            value: self.decode_part(false, &origin.topic, &raw.value).await?,
+            headers,
+        })
+    }
+
+    async fn encode_part(&mut self, is_key: bool, topic: &str, data: &Data) -> Step<Option<Bytes>> {
+        let mut attempts = Attempts::default();
+        loop {
+            match if is_key { &mut self.key } else { &mut self.value }.encode(topic, data).await {
+                Ok(bytes) => return Ok(bytes),
+                Err(error) => self.wait_after(is_key, error, &mut attempts).await?,
+            }
+        }
+    }
+
+    async fn decode_part(&mut self, is_key: bool, topic: &str, bytes: &Option<Bytes>) -> Step<Data> {
+        let mut attempts = Attempts::default();
+        loop {
+            match if is_key { &mut self.key } else { &mut self.value }.decode(topic, bytes.clone()).await {
+                Ok(data) => return Ok(data),
+                Err(error) => self.wait_after(is_key, error, &mut attempts).await?,
+            }
+        }
+    }
+
+    /// Waits for the next attempt of a converter, if there is one.
+    async fn wait_after(&mut self, is_key: bool, error: Error, attempts: &mut Attempts) -> Step<()> {
+        let runtime = self.task.runtime();
+        let waited = runtime.clock.now().since(*attempts.first.get_or_insert(runtime.clock.now()));
+        if !matches!(error, Error::Retriable(_)) || self.retry_timeout.is_some_and(|most| waited >= most) {
+            return Err(match is_key {
+                true => Rejection::new("KEY_CONVERTER", self.key.class(), error),
+                false => Rejection::new("VALUE_CONVERTER", self.value.class(), error),
+            });
+        }
+        attempts.count = attempts.count.saturating_add(1);
+        self.task.warn(&format!("{error} (failure {} of a converter)", attempts.count));
+        runtime.sleep(self.task.delay(attempts.count)).await;
+        Ok(())
+    }
+
+    fn header_rejection(&self, error: Error) -> Rejection {
+        Rejection::new("HEADER_CONVERTER", self.headers.class(), error)
+    }
+
+    /// `Ok` if the task goes on without the record that `what` describes. Only unusable records are skipped,
+    /// never those that met an unavailable system.
+    pub fn tolerate(&mut self, rejection: Rejection, what: &str) -> Result<()> {
+        let Rejection { stage, error: Error::Data(reason), .. } = rejection else {
+            return Err(rejection.error);
+        };
+        if !self.tolerates {
+            return Err(Error::Fatal(format!("Tolerance exceeded in {stage} for {what}: {reason}")));
+        }
+        self.skipped += 1;
+        if self.logs {
+            self.task.warn(&format!("skipped in {stage}: {what}: {reason}"));
+        } else if self.skipped.is_power_of_two() {
+            self.task.log(&format!("records skipped so far: {}; errors.log.enable shows why", self.skipped));
+        }
+        Ok(())
+    }
+}

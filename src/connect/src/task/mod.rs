@@ -1,0 +1,225 @@
+//! The life of a task: it opens, runs, and after a temporary failure waits and opens again.
+
+mod codec;
+mod dead_letters;
+mod sink;
+mod source;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use milena_client::{Client, ClientConfig, TopicName};
+use milena_connect_api::{Config, Context, Error, Offsets, Open, Result};
+use milena_runtime::{Runtime, Shared, Signal, select};
+
+use crate::assignment::TaskId;
+use crate::clients::ClientSettings;
+use crate::secrets::Secrets;
+use crate::store::configs::{Connector, Target};
+use crate::store::statuses::{Phase, shorten};
+use crate::validate;
+use crate::worker::Inner;
+
+const FIRST_DELAY: Duration = Duration::from_millis(300);
+const DEFAULT_DELAY_MAX_MS: u64 = 60_000;
+/// A task that has run for this long starts again with the first delay.
+const STABLE: Duration = Duration::from_secs(10);
+
+/// The request to a task to end.
+#[derive(Default)]
+pub(crate) struct Stop {
+    is_requested: AtomicBool,
+    signal: Signal,
+}
+
+impl Stop {
+    pub fn request(&self) {
+        self.is_requested.store(true, Ordering::SeqCst);
+        self.signal.raise();
+    }
+
+    fn is_requested(&self) -> bool {
+        self.is_requested.load(Ordering::SeqCst)
+    }
+
+    async fn requested(&self) {
+        self.signal.until(|| self.is_requested()).await;
+    }
+
+    /// The result of `future`, or `None` if it was dropped because of the request.
+    async fn unless<T>(&self, future: impl Future<Output = T>) -> Option<T> {
+        select! {
+            () = self.requested() => None,
+            result = future => Some(result),
+        }
+    }
+}
+
+/// One task with one version of its configuration.
+pub(crate) struct Task {
+    pub worker: Arc<Inner>,
+    pub id: TaskId,
+    connector: Connector,
+    stop: Arc<Stop>,
+    secrets: Shared<Secrets>,
+    /// Whether offsets were committed since the last failure.
+    has_progressed: AtomicBool,
+}
+
+impl Task {
+    pub fn new(worker: Arc<Inner>, id: TaskId, connector: Connector, stop: Arc<Stop>) -> Task {
+        let secrets = worker.runtime.shared(Secrets::default());
+        Task { worker, id, connector, stop, secrets, has_progressed: AtomicBool::new(false) }
+    }
+
+    /// Returns only after the request to stop, and at most `task.shutdown.graceful.timeout.ms` later.
+    pub async fn run(&self) {
+        let overdue = async {
+            self.stop.requested().await;
+            self.runtime().sleep(self.worker.config.shutdown_timeout).await;
+        };
+        select! {
+            () = self.keep_open() => self.stop.requested().await,
+            () = overdue => self.warn("the task did not stop in time; what it has not committed is repeated"),
+        }
+    }
+
+    async fn keep_open(&self) {
+        if self.connector.target == Target::Paused {
+            self.log("paused");
+            return self.set(Phase::Paused, None);
+        }
+        let mut failures = 0;
+        loop {
+            let started = self.runtime().clock.now();
+            let reason = match self.attempt().await {
+                Ok(()) => return,
+                Err(error) if self.stop.is_requested() => {
+                    return self.log(&format!("while stopping: {error}"));
+                }
+                Err(Error::Retriable(reason)) => reason,
+                Err(error) => {
+                    self.warn(&format!("failed: {error}"));
+                    return self.set(Phase::Failed, Some(&error.to_string()));
+                }
+            };
+            let was_stable = self.runtime().clock.now().since(started) > STABLE;
+            if self.has_progressed.swap(false, Ordering::SeqCst) || was_stable {
+                failures = 0;
+            }
+            failures += 1;
+            let delay = self.delay(failures);
+            let message = format!("{reason} (failure {failures}; next attempt in {} ms)", delay.as_millis());
+            self.warn(&message);
+            self.set(Phase::Restarting, Some(&message));
+            if self.stop.unless(self.runtime().sleep(delay)).await.is_none() {
+                return;
+            }
+        }
+    }
+
+    /// Doubles with each failure up to `errors.retry.delay.max.ms`, less up to a quarter, so that tasks spread.
+    fn delay(&self, failures: u32) -> Duration {
+        let most = self.connector.config.parse("errors.retry.delay.max.ms").unwrap_or(DEFAULT_DELAY_MAX_MS);
+        let delay = (FIRST_DELAY * (1 << (failures - 1).min(16))).min(Duration::from_millis(most.max(10)));
+        delay - delay / 1000 * self.runtime().random_below(250) as u32
+    }
+
+    /// Runs until the request to stop, or an error.
+    async fn attempt(&self) -> Result<()> {
+        let worker = &self.worker;
+        let resolved = worker.config.providers.fetch(self.runtime(), &self.connector.config).await;
+        self.secrets.with_now(|secrets| *secrets = resolved.secrets.clone());
+        let plugin = worker.plugins.of(&self.connector.config).map_err(Error::Fatal)?;
+        let problems = validate::problems(&worker.config, plugin, &resolved);
+        if !problems.is_empty() {
+            let messages: Vec<String> = problems.into_iter().map(|problem| problem.message).collect();
+            return Err(Error::Fatal(messages.join("\n")));
+        }
+        let config = validate::with_defaults(plugin, resolved.config);
+        match plugin.open {
+            Open::Source(open) => source::run(self, &config, open, plugin.exactly_once).await,
+            Open::Sink(open) => sink::run(self, &config, open).await,
+        }
+    }
+
+    fn runtime(&self) -> &Runtime {
+        &self.worker.runtime
+    }
+
+    fn context(&self, config: &Config, offsets: Offsets) -> Context {
+        Context {
+            runtime: self.runtime().clone(),
+            connector: self.id.connector.clone(),
+            task: self.id.task,
+            tasks: self.worker.plugins.task_count(&self.connector),
+            config: config.clone(),
+            offsets,
+        }
+    }
+
+    fn client_settings(&self, config: &Config, is_transactional: bool) -> ClientSettings {
+        let mut settings = ClientSettings::default();
+        settings.producer_client.client_id = format!("connector-producer-{}", self.id);
+        settings.consumer_client.client_id = format!("connector-consumer-{}", self.id);
+        // a task waits for the consumer of its last owner, so both should be given up at the same time
+        settings.consumer.session_timeout = self.worker.config.session_timeout;
+        settings.consumer.heartbeat_interval = self.worker.config.heartbeat_interval;
+        settings.apply(&self.worker.config.values, "");
+        settings.apply(config, "override.");
+        settings.reconcile(is_transactional);
+        settings
+    }
+
+    fn client(&self, settings: &ClientConfig) -> Client {
+        Client::new(self.runtime(), self.worker.config.bootstrap.clone(), settings.clone())
+    }
+
+    /// `text` without secrets, and short enough for the status topic.
+    fn presentable(&self, text: &str) -> String {
+        shorten(self.secrets.with_now(|secrets| secrets.hide(text)))
+    }
+
+    fn set(&self, state: Phase, trace: Option<&str>) {
+        let trace = trace.map(|trace| self.presentable(trace));
+        self.worker.update(|local| local.reports.set(&self.id, state, trace));
+    }
+
+    fn started(&self, how: &str) {
+        self.log(&format!("started, {how}"));
+        self.set(Phase::Running, None);
+    }
+
+    fn progressed(&self) {
+        self.has_progressed.store(true, Ordering::SeqCst);
+    }
+
+    fn log(&self, message: &str) {
+        let (time, message) = (self.runtime().clock.wall().get(), self.presentable(message));
+        self.worker.local.with_now(|local| local.reports.log(&self.id, time, message));
+    }
+
+    /// Also writes to the log of the process.
+    fn warn(&self, message: &str) {
+        tracing::warn!("task {}: {}", self.id, self.presentable(message).replace(char::is_control, " "));
+        self.log(message);
+    }
+
+    /// Lists `topic` among those that the connector uses.
+    fn uses(&self, topic: &TopicName) {
+        let (worker, pair) = (&self.worker, (self.id.connector.clone(), topic.to_string()));
+        if worker.config.values.flag("topic.tracking.enable")
+            && !worker.statuses.with(|stored| stored.topics.contains(&pair))
+        {
+            worker.update(|local| {
+                local.reports.is_urgent |= local.reports.topics.insert(pair, self.id.task).is_none();
+            });
+        }
+    }
+}
+
+/// The consumer group of a sink.
+pub(crate) fn sink_group(name: &str, config: &Config) -> String {
+    config.get("consumer.override.group.id").map_or_else(|| format!("connect-{name}"), str::to_owned)
+}

@@ -1,0 +1,143 @@
+//! A sink task: a member of the connector's consumer group that commits offsets after the sink has flushed.
+
+use std::future::pending;
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_client::{Consumer, ConsumerConfig, ConsumerEvent, Record, RecordBatch};
+use milena_connect_api::{Config, Context, Error, Opening, Origin, Result, Sink, SinkRecord};
+use milena_runtime::select;
+use milena_types::Instant;
+
+use super::codec::{Codec, Rejection};
+use super::dead_letters::DeadLetters;
+use super::{Task, sink_group};
+use crate::failure::{Failure, unavailable};
+use crate::topic_creation::whole_match;
+
+/// A sink is flushed when no record has come for this long.
+const IDLE: Duration = Duration::from_millis(50);
+
+struct Running<'t> {
+    task: &'t Task,
+    sink: Box<dyn Sink>,
+    codec: Codec<'t>,
+    consumer: Consumer,
+    dead_letters: Option<DeadLetters>,
+    /// When the first record came that is not committed.
+    uncommitted_since: Option<Instant>,
+}
+
+pub(super) async fn run(task: &Task, config: &Config, open: fn(Context) -> Opening<dyn Sink>) -> Result<()> {
+    let Some(opened) = task.stop.unless(Running::open(task, config, open)).await else { return Ok(()) };
+    let mut running = opened?;
+    task.started("at least once");
+    running.work().await?;
+    running.commit().await?;
+    running.consumer.close().await.map_err(Failure::into_error)
+}
+
+impl<'t> Running<'t> {
+    async fn open(task: &'t Task, config: &Config, open: fn(Context) -> Opening<dyn Sink>) -> Result<Self> {
+        let (codec, settings) = (Codec::new(task, config)?, task.client_settings(config, false));
+        let dead_letters = DeadLetters::open(task, config, &settings).await?;
+        let sink = open(task.context(config, Vec::new())).await?;
+        let group = Some(sink_group(&task.id.connector, config));
+        let client = task.client(&settings.consumer_client);
+        let consumer = Consumer::new(&client, ConsumerConfig { group, ..settings.consumer });
+        let subscribed = match config.get("topics.regex").filter(|pattern| !pattern.is_empty()) {
+            Some(pattern) => {
+                let regex = whole_match("topics.regex", pattern)?;
+                consumer.subscribe_matching(move |topic| regex.is_match(topic.as_str()))
+            }
+            None => consumer.subscribe(config.list("topics")),
+        };
+        subscribed.map_err(Failure::into_error)?;
+        Ok(Running { task, sink, codec, consumer, dead_letters, uncommitted_since: None })
+    }
+
+    /// Runs until the request to stop.
+    async fn work(&mut self) -> Result<()> {
+        let (task, runtime) = (self.task, self.task.runtime());
+        loop {
+            let has_uncommitted = self.uncommitted_since.is_some();
+            let idle = async { if has_uncommitted { runtime.sleep(IDLE).await } else { pending().await } };
+            let event = select! {
+                () = task.stop.requested() => return Ok(()),
+                event = self.consumer.next_event() => Some(event),
+                () = idle => None,
+            };
+            match event {
+                Some(Ok(ConsumerEvent::Records(batch))) => {
+                    let since = *self.uncommitted_since.get_or_insert(runtime.clock.now());
+                    self.put(batch).await?;
+                    if runtime.clock.now().since(since) >= task.worker.config.flush_interval {
+                        self.commit().await?;
+                    }
+                    runtime.tasks.yield_now().await;
+                }
+                None | Some(Ok(ConsumerEvent::Revoked(_))) => self.commit().await?,
+                // a flush now could overwrite newer records of the next owner
+                Some(Ok(ConsumerEvent::Lost(_))) if has_uncommitted => {
+                    return Err(unavailable("the group has given the partitions to other tasks"));
+                }
+                Some(Ok(_)) => {}
+                Some(Err(error)) => return Err(error.into_error()),
+            }
+        }
+    }
+
+    async fn put(&mut self, RecordBatch { partition: at, records: raws }: RecordBatch) -> Result<()> {
+        self.task.uses(&at.topic);
+        let topic: Arc<str> = at.topic.as_str().into();
+        let (mut records, mut sources) = (Vec::with_capacity(raws.len()), Vec::with_capacity(raws.len()));
+        for raw in &raws {
+            let origin =
+                Origin { topic: topic.clone(), partition: at.partition.get(), offset: raw.offset.get() };
+            let decoded = self.codec.decode(&origin, raw).await;
+            match decoded.and_then(|record| self.codec.transform(record, Some(&origin))) {
+                Ok(None) => {}
+                Ok(Some(record)) => {
+                    records.push(SinkRecord { record, origin });
+                    sources.push(raw);
+                }
+                Err(rejection) => self.reject(&origin, raw, rejection).await?,
+            }
+        }
+        if records.is_empty() {
+            return Ok(());
+        }
+        match self.sink.put(&records).await {
+            Err(Error::Data(_)) => {}
+            result => return result,
+        }
+        for (record, raw) in records.iter().zip(sources) {
+            if let Err(error) = self.sink.put(std::slice::from_ref(record)).await {
+                let class = self.task.connector.config.get("connector.class").unwrap_or_default();
+                self.reject(&record.origin, raw, Rejection::new("TASK_PUT", class, error)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn reject(&mut self, origin: &Origin, raw: &Record, rejection: Rejection) -> Result<()> {
+        if let (Some(dead_letters), Error::Data(_)) = (&mut self.dead_letters, &rejection.error) {
+            dead_letters.send(self.task, origin, raw, &rejection).await?;
+        }
+        let Origin { topic, partition, offset } = origin;
+        self.codec.tolerate(rejection, &format!("offset {offset} of {topic}-{partition}"))
+    }
+
+    async fn commit(&mut self) -> Result<()> {
+        if self.uncommitted_since.take().is_none() {
+            return Ok(());
+        }
+        self.sink.flush().await?;
+        if let Some(dead_letters) = &mut self.dead_letters {
+            dead_letters.flush().await?;
+        }
+        self.consumer.commit().await.map_err(Failure::into_error)?;
+        self.task.progressed();
+        Ok(())
+    }
+}

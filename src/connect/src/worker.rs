@@ -1,0 +1,220 @@
+//! A worker: starts its parts, and holds what they share.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_client::{Client, ClientConfig, PartitionIndex, TopicName};
+use milena_config::Endpoint;
+use milena_connect_api::{Config, Error, Plugin, Result};
+use milena_http::Server;
+use milena_runtime::sync::Mutex;
+use milena_runtime::{Lane, Runtime, Shared, Signal, Task};
+
+use crate::assignment::TaskId;
+use crate::group::Membership;
+use crate::plugins::Plugins;
+use crate::reporter::Reports;
+use crate::rest::Api;
+use crate::settings::{StartError, StorageTopic, WorkerConfig};
+use crate::store::Store;
+use crate::store::configs::Configs;
+use crate::store::offsets::SourceOffsets;
+use crate::store::statuses::Statuses;
+use crate::supervisor::Running;
+use crate::validate::OFFSETS_TOPIC;
+use crate::{group, reporter, supervisor};
+
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// Readers of a compacted topic must see each tombstone before it is removed.
+const OFFSETS_INTERVAL: Duration = Duration::from_secs(30);
+
+/// A running worker. Dropping it stops its tasks in the background; [`Worker::stop`] waits for them.
+pub struct Worker {
+    inner: Arc<Inner>,
+    servers: Vec<Server>,
+    membership: Option<Task>,
+    others: Vec<Task>,
+}
+
+pub(crate) struct Inner {
+    pub runtime: Runtime,
+    pub config: WorkerConfig,
+    pub plugins: Plugins,
+    pub client: Client,
+    /// The advertised `host:port`.
+    pub id: String,
+    pub configs: Store<Configs>,
+    pub offsets: Arc<Store<SourceOffsets>>,
+    pub statuses: Store<Statuses>,
+    pub local: Shared<Local>,
+    /// Raised when `configs` or `local` may have changed.
+    pub changed: Signal,
+    /// Held while this worker changes `configs`.
+    pub changing: Mutex<()>,
+}
+
+/// What only this worker knows.
+#[derive(Default)]
+pub(crate) struct Local {
+    /// `None` while the group may have given its tasks to others.
+    pub membership: Option<Arc<Membership>>,
+    pub running: BTreeMap<TaskId, Running>,
+    pub reports: Reports,
+    pub has_joined: bool,
+    pub is_stopping: bool,
+}
+
+impl Worker {
+    /// Binds the listeners, creates and reads the three topics, and starts to join the group. It waits for the
+    /// brokers as long as it takes, and answers requests with 503 until then. Fails if an address cannot be bound
+    /// or a topic is unusable.
+    pub async fn start(
+        runtime: &Runtime,
+        config: WorkerConfig,
+        plugins: Vec<Plugin>,
+    ) -> std::result::Result<Worker, StartError> {
+        let (api, mut servers) = (Arc::new(Api::default()), Vec::new());
+        for at in &config.listeners {
+            let server = Server::start(runtime, at, &config.http, api.clone()).await;
+            servers.push(server.map_err(|error| StartError(error.to_string()))?);
+        }
+        let id = worker_id(&config, servers.first().map(Server::address));
+        let mut logged = String::new();
+        let inner = loop {
+            match Inner::load(runtime, &config, &plugins, &id).await {
+                Ok(inner) => break Arc::new(inner),
+                Err(Error::Retriable(reason)) if reason == logged => {}
+                Err(Error::Retriable(reason)) => {
+                    tracing::warn!("Connect waits for its topics: {reason}");
+                    logged = reason;
+                }
+                Err(error) => return Err(StartError(error.to_string())),
+            }
+            runtime.sleep(RETRY_INTERVAL).await;
+        };
+        api.serve(inner.clone());
+        runtime.spawn(Lane::Data, "connect supervisor", supervisor::run(inner.clone()));
+        // heartbeats must not wait for busy tasks
+        let membership = Some(runtime.spawn(Lane::Control, "connect membership", group::run(inner.clone())));
+        let others = vec![
+            runtime.spawn(Lane::Data, "connect configs", follow_configs(inner.clone())),
+            runtime.spawn(Lane::Data, "connect offsets", follow_offsets(inner.clone())),
+            runtime.spawn(Lane::Data, "connect reporter", reporter::run(inner.clone())),
+        ];
+        Ok(Worker { inner, servers, membership, others })
+    }
+
+    /// The bound addresses of the REST API.
+    pub fn addresses(&self) -> Vec<SocketAddr> {
+        self.servers.iter().map(Server::address).collect()
+    }
+
+    /// Lets the tasks commit, for at most `task.shutdown.graceful.timeout.ms`, and leaves the group, so that other
+    /// workers take the tasks at once.
+    pub async fn stop(mut self) {
+        self.inner.update(|local| local.is_stopping = true);
+        if let Some(membership) = self.membership.take() {
+            membership.join().await;
+        }
+    }
+}
+
+impl Drop for Worker {
+    fn drop(&mut self) {
+        self.inner.update(|local| local.is_stopping = true);
+        self.others.iter().for_each(Task::abort);
+    }
+}
+
+fn worker_id(config: &WorkerConfig, bound: Option<SocketAddr>) -> String {
+    let named = config.listeners.first().map(|at| at.host.as_str()).filter(|host| !host.is_empty());
+    let host = config.values.get("rest.advertised.host.name").or(named).map(str::to_owned);
+    let host = host.or(bound.map(|at| at.ip().to_string())).unwrap_or_default();
+    let port = config.values.parse("rest.advertised.port").ok().or(bound.map(|at| at.port()));
+    Endpoint { host, port: port.unwrap_or_default() }.to_string()
+}
+
+/// A client with connections of its own, for requests that wait at the broker.
+pub(crate) fn client(runtime: &Runtime, config: &WorkerConfig, lane: Lane) -> Client {
+    let settings = ClientConfig {
+        client_id: "milena-connect".to_owned(),
+        request_timeout: Duration::from_secs(8),
+        connect_timeout: Duration::from_secs(5),
+        api_timeout: Duration::from_secs(15),
+        // a leader that is cut off from the controller does not say that it was replaced
+        metadata_max_age: Duration::from_secs(10),
+        // a topic that a broker creates would not be compacted
+        allow_auto_create_topics: false,
+        lane,
+        ..ClientConfig::default()
+    };
+    Client::new(runtime, config.bootstrap.clone(), settings)
+}
+
+impl Inner {
+    async fn load(runtime: &Runtime, config: &WorkerConfig, plugins: &[Plugin], id: &str) -> Result<Inner> {
+        let client = client(runtime, config, Lane::Data);
+        let configs = Store::open(runtime, &client, &config.configs).await?;
+        if configs.partitions().len() != 1 {
+            return Err(Error::Fatal(format!("topic {} must have one partition", configs.name)));
+        }
+        let offsets = Arc::new(Store::open(runtime, &client, &config.offsets).await?);
+        let statuses = Store::open(runtime, &client, &config.statuses).await?;
+        configs.catch_up().await?;
+        Ok(Inner {
+            runtime: runtime.clone(),
+            config: config.clone(),
+            plugins: Plugins(plugins.to_vec()),
+            client,
+            id: id.to_owned(),
+            configs,
+            offsets,
+            statuses,
+            local: runtime.shared(Local::default()),
+            changed: Signal::new(),
+            changing: Mutex::new(()),
+        })
+    }
+
+    pub fn update(&self, change: impl FnOnce(&mut Local)) {
+        self.local.with_now(change);
+        self.changed.raise();
+    }
+
+    pub fn membership(&self) -> Option<Arc<Membership>> {
+        self.local.with_now(|local| local.membership.clone())
+    }
+
+    /// The topics with the offsets of a source. The later one takes precedence, and all are written.
+    pub async fn offset_stores(&self, connector: &Config) -> Result<Vec<Arc<Store<SourceOffsets>>>> {
+        let mut stores = vec![self.offsets.clone()];
+        if let Some(name) = connector.get(OFFSETS_TOPIC).filter(|name| *name != self.offsets.name.as_str()) {
+            let name = TopicName::new(name).map_err(|error| Error::Fatal(error.to_string()))?;
+            let topic = StorageTopic { name, ..self.config.offsets.clone() };
+            stores.push(Arc::new(Store::open(&self.runtime, &self.client, &topic).await?));
+        }
+        Ok(stores)
+    }
+}
+
+async fn follow_configs(worker: Arc<Inner>) {
+    let client = client(&worker.runtime, &worker.config, Lane::Data);
+    loop {
+        if let Err(error) = worker.configs.fetch(&client, PartitionIndex(0), Duration::from_secs(2)).await {
+            tracing::warn!("Connect cannot read its configurations: {error}");
+            worker.runtime.sleep(RETRY_INTERVAL).await;
+        }
+        worker.changed.raise();
+    }
+}
+
+async fn follow_offsets(worker: Arc<Inner>) {
+    loop {
+        if let Err(error) = worker.offsets.catch_up().await {
+            tracing::debug!("Connect cannot read its offsets: {error}");
+        }
+        worker.runtime.sleep(OFFSETS_INTERVAL).await;
+    }
+}
