@@ -1,1 +1,165 @@
-//! x
+//! The sink without a server: URLs, settings, statements and values.
+
+use std::sync::Arc;
+
+use milena_connect_api::{Config, DATE, Data, Error, Field, Origin, Record, Schema, SinkRecord, Type, Value};
+use proptest::prelude::*;
+
+use super::row::Rows;
+use super::settings::{Flavor, Settings};
+use super::statement::{self, Columns};
+use super::{url, values};
+
+fn config(line: &str) -> Config {
+    ["connection.url=jdbc:postgresql:db?user=u"]
+        .into_iter()
+        .chain(line.split_whitespace())
+        .filter_map(|pair| pair.split_once('='))
+        .collect()
+}
+
+fn data(name: &str, fields: Vec<(&str, Data)>) -> Data {
+    let schema = Schema::new(Type::Struct(
+        fields.iter().map(|(name, data)| Field::new(*name, data.schema.clone().unwrap())).collect(),
+    ));
+    Data::new(
+        &Arc::new(schema.named(name)),
+        Value::Struct(fields.into_iter().map(|(_, data)| data.value).collect()),
+    )
+}
+
+fn text(text: &str) -> Data {
+    Data::new(&Arc::new(Schema::new(Type::String).or_null()), Value::String(text.to_owned()))
+}
+
+/// The definition for a missing table, and the statement.
+fn sql(flavor: Flavor, line: &str, value: Data) -> Result<Vec<String>, Error> {
+    let rows =
+        Rows::new(Settings::read(flavor, &config(line)).unwrap_or_else(|problems| panic!("{problems:?}")));
+    let record = Record::new("a.B", data("Key", vec![("id", text("1"))]), value);
+    let record =
+        SinkRecord { origin: Origin { topic: record.topic.clone(), partition: 0, offset: 0 }, record };
+    let Some(row) = rows.row(&record)? else { return Ok(Vec::new()) };
+    let table = statement::table(&row, &rows.settings)?;
+    let definition = statement::definition(&table, &row, &Columns::new(), &rows.settings)?;
+    Ok(definition.into_iter().chain([statement::statement(&table, &row, &rows.settings).0]).collect())
+}
+
+#[test]
+fn names_are_quoted_and_values_are_parameters() {
+    let value = data("Row", vec![("id", text("1")), ("x\"; --", text("'"))]);
+    assert_eq!(
+        sql(Flavor::Confluent, "auto.create=true insert.mode=upsert pk.mode=record_key", value).unwrap(),
+        [
+            r#"CREATE TABLE IF NOT EXISTS "a"."B" ("id" text, "x""; --" text, PRIMARY KEY ("id"))"#,
+            r#"INSERT INTO "a"."B" ("id", "x""; --") VALUES ($1, $2) ON CONFLICT ("id") DO UPDATE SET "x""; --" = EXCLUDED."x""; --""#,
+        ]
+    );
+}
+
+#[test]
+fn change_events_update_and_delete_and_keep_unavailable_values() {
+    let event = |op| {
+        let after =
+            data("Value", vec![("id", text("1")), ("Big", text(crate::UNAVAILABLE)), ("N", text("2"))]);
+        data("t.Envelope", vec![("after", after), ("op", text(op))])
+    };
+    let last = |line: &str, value| {
+        sql(Flavor::Debezium, &format!("schema.evolution=basic primary.key.mode=record_key {line}"), value)
+            .unwrap()
+            .pop()
+    };
+    assert_eq!(
+        last("insert.mode=update", event("u")).unwrap(),
+        r#"UPDATE "a_b" SET "n" = $2 WHERE "id" = $1"#
+    );
+    assert!(last("insert.mode=upsert", event("u")).unwrap().ends_with(r#"DO UPDATE SET "n" = EXCLUDED."n""#));
+    assert_eq!(last("delete.enabled=true", event("d")).unwrap(), r#"DELETE FROM "a_b" WHERE "id" = $1"#);
+    assert_eq!([last("", event("d")), last("", event("t")), last("", Data::default())], [None, None, None]);
+}
+
+#[test]
+fn unusable_records_are_data_errors_that_name_the_cure() {
+    let error = |value| match sql(Flavor::Confluent, "", value) {
+        Err(Error::Data(text)) => text,
+        other => panic!("{other:?}"),
+    };
+    assert!(error(Data::schemaless(Value::Map(Vec::new()))).contains("schemas.enable=true"));
+    assert!(error(Data::default()).contains("delete.enabled"));
+    assert!(error(data("Row", vec![("n", text(""))])).contains("auto.create=true"));
+    assert!(error(data("Row", vec![("n", data("Inner", Vec::new()))])).contains("flatten"));
+}
+
+#[test]
+fn logical_types_are_written_as_their_column_needs() {
+    let text = |schema: &Schema, value, target| values::text(schema, &value, target).unwrap();
+    let micros = Schema::logical(Type::Int64, "io.debezium.time.MicroTimestamp");
+    assert_eq!(
+        text(&micros, Value::Int64(-500_000), "timestamp without time zone"),
+        "1969-12-31 23:59:59.5+00"
+    );
+    assert_eq!(text(&micros, Value::Int64(-500_000), "bigint"), "-500000");
+    assert_eq!(
+        [Flavor::Confluent, Flavor::Debezium].map(|flavor| values::column_type(&micros, flavor).unwrap()),
+        ["bigint", "timestamp"]
+    );
+    assert_eq!(text(&Schema::logical(Type::Int32, DATE), Value::Int32(-735_160), "date"), "0044-03-15 BC");
+    assert_eq!(text(&Schema::decimal(4), Value::Bytes(vec![0x80].into()), "numeric"), "-0.0128");
+    let strings = Schema::new(Type::Array(Arc::new(Schema::new(Type::String))));
+    assert_eq!(
+        text(&strings, Value::Array(vec![Value::String("a\"\\".to_owned()), Value::Null]), "text[]"),
+        r#"{"a\"\\",NULL}"#
+    );
+}
+
+#[test]
+fn urls_are_read_as_by_the_driver_and_never_repeated() {
+    let login =
+        url::login("jdbc:postgresql://[::1]:6432/my%20db?user=a&password=p%26+q&currentSchema=s", "b", "c")
+            .ok()
+            .unwrap();
+    assert_eq!(
+        [login.host, login.port.to_string(), login.database, login.user, login.password],
+        ["::1", "6432", "my db", "a", "p& q"]
+    );
+    assert_eq!(login.parameters, [("search_path", "s".to_owned())]);
+    for url in [
+        "jdbc:mysql://h/d?",
+        "jdbc:postgresql://h/d?ssl=true&",
+        "jdbc:postgresql://h/d?sslmode=require&",
+        "jdbc:postgresql://a,b/d?",
+    ] {
+        let problems = Settings::read(
+            Flavor::Confluent,
+            &config(&format!("connection.url={url}user=u&password=secret")),
+        )
+        .err()
+        .unwrap();
+        assert!(problems.len() == 1 && !problems[0].message.contains("secret"), "{problems:?}");
+    }
+    assert_eq!(
+        Settings::read(Flavor::Confluent, &config("insert.mode=upsert db.timezone=CET")).err().unwrap().len(),
+        2
+    );
+}
+
+proptest! {
+    #[test]
+    fn any_url_gives_a_login_with_a_host_or_an_error(rest in "[/:?&=%a1\\[\\]é]{0,16}") {
+        let login = url::login(&format!("jdbc:postgresql:{rest}"), "u", "");
+        prop_assert!(login.map_or(true, |login| !login.host.is_empty()));
+    }
+
+    #[test]
+    fn any_value_gives_text_of_a_bounded_size_or_none(
+        name in "io\\.debezium\\.(time\\.(Micro|Nano|Zoned|Iso)?(Time|Timestamp|Date|Duration)|data\\.(Bits|VariableScaleDecimal))",
+        number in prop_oneof![any::<i64>(), Just(i64::MIN), Just(i64::MAX), -9..9i64],
+        text in "[-+0-9T:é]{0,16}",
+    ) {
+        let schema = Schema::logical(Type::Int64, &name).with_parameter("length", (number % 1000).to_string());
+        let bytes = Value::Bytes(text.clone().into());
+        for value in [Value::Int64(number), Value::String(text), Value::Struct(vec![Value::Int32(number as i32), bytes.clone()]), bytes] {
+            prop_assert!(values::text(&schema, &value, "other").is_none_or(|text| text.len() < 140_000));
+        }
+    }
+}

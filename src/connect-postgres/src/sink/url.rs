@@ -25,7 +25,8 @@ pub fn login(url: &str, user: &str, password: &str) -> Result<Login, &'static st
         Some((host, port)) => (host, port.parse().map_err(|_| "the port is not a number up to 65535")?),
         None => (address, 5432),
     };
-    let host = if host.is_empty() { "localhost" } else { host.trim_matches(['[', ']']) }.to_owned();
+    let host =
+        Some(host.trim_matches(['[', ']'])).filter(|host| !host.is_empty()).unwrap_or("localhost").to_owned();
     let (user, password, database) = (user.to_owned(), password.to_owned(), decoded(database));
     let mut login =
         Login { host, port, database, user, password, parameters: Vec::new(), timeout: QUERY_TIMEOUT };

@@ -1,1 +1,270 @@
-//! x
+//! The source without a server: settings, where it starts, and the records and positions of a stream.
+
+use std::sync::Arc;
+
+use bytes::BytesMut;
+use milena_connect_api::{Config, Record, Value};
+use proptest::prelude::*;
+use serde_json::json;
+
+use super::catalog::key_positions;
+use super::changes::Changes;
+use super::events::Events;
+use super::names::{self, Adjustment};
+use super::pgoutput::{self, Cell, Lsn, Message, Operation, Relation, RelationColumn, Tuple};
+use super::position::{Phase, Position};
+use super::settings::Settings;
+use super::slot::SlotState;
+use super::start;
+use super::table::{Column, Definition, Table};
+use super::types::Kind;
+use crate::frame;
+
+/// From `key=value` separated by spaces.
+fn config(line: &str) -> Config {
+    ["topic.prefix=p"]
+        .into_iter()
+        .chain(line.split_whitespace())
+        .filter_map(|pair| pair.split_once('='))
+        .collect()
+}
+
+pub fn settings(line: &str) -> Arc<Settings> {
+    Arc::new(Settings::read(&config(line)).unwrap_or_else(|problems| panic!("{problems:?}")))
+}
+
+/// With the table 1, `public.t (id int PRIMARY KEY, note text NOT NULL)`, and the table 2, which is not captured.
+fn changes(settings: &Arc<Settings>, position: Position) -> Changes {
+    let column = |name: &str, kind| Column {
+        name: name.to_owned(),
+        kind: Some(kind),
+        is_optional: false,
+        default: None,
+    };
+    let columns = vec![column("id", Kind::Int32), column("note", Kind::Text(None))];
+    let definition = Definition { schema: "public".to_owned(), name: "t".to_owned(), columns, key: vec![0] };
+    let mut changes = Changes::new(settings.clone(), Events::new(settings, "run"), position);
+    changes.define(1, Some(Table::new(definition, settings).unwrap()));
+    changes.define(2, None);
+    changes
+}
+
+fn row<'a>(oid: u32, old: Option<&'a str>, new: Option<[Cell<'a>; 2]>) -> Message<'a> {
+    let operation = match (old, new) {
+        (None, _) => Operation::Insert,
+        (_, None) => Operation::Delete,
+        _ => Operation::Update,
+    };
+    let old = old.map(|id| Tuple { cells: vec![Cell::Text(id), Cell::Null], is_whole: false });
+    Message::Row { oid, operation, old, new: new.map(|cells| Tuple { cells: cells.into(), is_whole: true }) }
+}
+
+fn records(line: &str, message: Message) -> Vec<Record> {
+    let mut changes = changes(&settings(line), Position::default());
+    changes.apply(10, Message::Begin { micros: 0, xid: 1 }).unwrap();
+    changes.apply(10, message).unwrap();
+    changes.output.records
+}
+
+fn field<'a>(record: &'a Record, name: &str) -> &'a Value {
+    let (Some(schema), Value::Struct(values)) = (&record.value.schema, &record.value.value) else {
+        return &Value::Null;
+    };
+    &values[schema.position(name).unwrap()]
+}
+
+fn text(text: &str) -> Value {
+    Value::String(text.to_owned())
+}
+
+#[test]
+fn a_changed_key_gives_a_delete_a_tombstone_and_a_create() {
+    let records = records("", row(1, Some("1"), Some([Cell::Text("2"), Cell::Unchanged])));
+    let summary = |record: &Record| {
+        (field(record, "op").clone(), record.key.value.clone(), record.headers[0].name.clone())
+    };
+    let key = |id| Value::Struct(vec![Value::Int32(id)]);
+    let (new, old) = ("__debezium.newkey".to_owned(), "__debezium.oldkey".to_owned());
+    let expected = [(text("d"), key(1), new.clone()), (Value::Null, key(1), new), (text("c"), key(2), old)];
+    assert_eq!(records.iter().map(summary).collect::<Vec<_>>(), expected);
+    assert_eq!(field(&records[0], "before"), &Value::Struct(vec![Value::Int32(1), text("")]));
+    assert_eq!(field(&records[2], "after"), &Value::Struct(vec![Value::Int32(2), text(crate::UNAVAILABLE)]));
+}
+
+#[test]
+fn a_null_from_before_a_not_null_constraint_stays_null() {
+    let [record] = &records("", row(1, None, Some([Cell::Text("1"), Cell::Null])))[..] else { panic!() };
+    assert_eq!(field(record, "after"), &Value::Struct(vec![Value::Int32(1), Value::Null]));
+    assert!(record.value.schema.as_ref().unwrap().fields()[1].schema.fields()[1].schema.optional);
+}
+
+/// What a server sends for transactions with these steps: a table, and whether the change shares the last position.
+fn stream(transactions: &[Vec<(u32, bool)>]) -> Vec<(Lsn, Vec<(Lsn, Message<'static>)>)> {
+    let transaction = |(xid, steps): (u32, &Vec<(u32, bool)>)| {
+        // all begin early, so that their changes lie before the commits of others
+        let (mut lsn, commit) = (Lsn::from(xid), 1000 + 10 * Lsn::from(xid));
+        let mut messages = vec![
+            (commit - 1, Message::Keepalive { wants_reply: false }),
+            (lsn, Message::Begin { micros: 5, xid }),
+        ];
+        for &(oid, is_same) in steps {
+            lsn += Lsn::from(!is_same);
+            messages.push((lsn, row(oid, Some("1"), Some([Cell::Text("2"), Cell::Text("n")]))));
+            messages.push((commit + 7, Message::Keepalive { wants_reply: false }));
+        }
+        messages.push((commit + 5, Message::Commit { end: commit + 5 }));
+        (commit, messages)
+    };
+    (1..).zip(transactions).map(transaction).collect()
+}
+
+/// Without `source.sequence`, which names the position at which a run has started.
+fn summary(record: &Record) -> String {
+    let is_boundary = record.topic.ends_with("transaction");
+    format!(
+        "{:?} {:?}",
+        record.key.value,
+        if is_boundary { &record.value.value } else { field(record, "transaction") }
+    )
+}
+
+proptest! {
+    #[test]
+    fn restarts_from_stored_offsets_give_each_record_once(
+        transactions in prop::collection::vec(prop::collection::vec((1..3u32, any::<bool>()), 1..5), 1..4),
+        lives in prop::collection::vec(0..12usize, 1..5),
+    ) {
+        let settings = settings("provide.transaction.metadata=true");
+        let run = |lives: &[usize]| {
+            let (mut position, mut records) = (Position::default(), Vec::new());
+            for &life in lives.iter().chain([&usize::MAX]) {
+                let mut changes = changes(&settings, position);
+                let sent = stream(&transactions).into_iter().filter(|(commit, _)| *commit >= position.commit);
+                for (lsn, message) in sent.flat_map(|(_, messages)| messages).take(life) {
+                    changes.apply(lsn, message).unwrap();
+                }
+                records.extend(changes.output.records.iter().map(summary));
+                position = Position::from_offset(&changes.position.to_offset()).unwrap();
+            }
+            records
+        };
+        let captured = transactions.concat().iter().filter(|(oid, _)| *oid == 1).count();
+        prop_assert_eq!(run(&[]).len(), 3 * captured + 2 * transactions.len());
+        prop_assert_eq!(run(&lives), run(&[]));
+    }
+
+    #[test]
+    fn any_bytes_give_a_message_or_an_error(
+        tag in prop::sample::select(b"BCORYIUDTM?".to_vec()),
+        bytes in prop::collection::vec(prop_oneof![4 => Just(0), 2 => 1..3u8, 1 => Just(b't'), 1 => Just(b'n'), 1 => any::<u8>()], 0..50),
+    ) {
+        let mut changes = changes(&settings(""), Position::default());
+        changes.apply(1, Message::Begin { micros: 0, xid: 1 }).unwrap();
+        if let Ok((lsn, message)) = pgoutput::parse(&[b"w".as_slice(), &[0xff; 24], &[tag], &bytes].concat()) {
+            let is_row = matches!(message, Message::Row { oid, .. } if oid != 1 && oid != 2);
+            prop_assert!(changes.apply(lsn, message).is_err() || !is_row);
+        }
+        let _ = (pgoutput::parse(&bytes), frame::data_row(&bytes), frame::column_names(&bytes), frame::Failure::from_response(&bytes));
+        let mut input = BytesMut::from(&bytes[..]);
+        if let Ok(Some(frame)) = frame::cut(&mut input) {
+            prop_assert_eq!(5 + frame.body.len() + input.len(), bytes.len());
+        }
+    }
+}
+
+#[test]
+fn an_update_is_parsed_with_its_old_key() {
+    let body =
+        [b"w\0\0\0\0\0\0\0\x09".as_slice(), &[0; 16], b"U\0\0\0\x01K\0\x02t\0\0\0\x011nN\0\x02t\0\0\0\x012u"]
+            .concat();
+    assert_eq!(pgoutput::parse(&body), Ok((9, row(1, Some("1"), Some([Cell::Text("2"), Cell::Unchanged])))));
+    assert!(pgoutput::parse(&body[..body.len() - 1]).is_err());
+}
+
+#[test]
+fn the_offsets_of_debezium_are_understood() {
+    let read = |offset| {
+        Position::from_offset(&offset)
+            .map(|p| (p.phase, p.commit, p.change.map(|c| (c.xid, c.lsn, c.number))))
+    };
+    let running = json!({"last_snapshot_record": false, "lsn": 44, "txId": 7, "snapshot": "INITIAL", "snapshot_completed": false});
+    assert_eq!(read(running), Some((Phase::InSnapshot, 44, None)));
+    assert_eq!(
+        read(json!({"last_snapshot_record": true, "lsn": 44, "txId": 7, "snapshot": true})),
+        Some((Phase::AfterSnapshot, 44, None))
+    );
+    assert_eq!(read(json!({"lsn": 44, "txId": 7})), Some((Phase::Streaming, 44, None)));
+    let within = json!({"lsn_proc": 40, "lsn_events_processed": 3, "messageType": "INSERT", "lsn_commit": 50, "lsn": 40, "txId": 8});
+    assert_eq!(read(within), Some((Phase::Streaming, 50, Some((8, 40, 3)))));
+    assert_eq!(
+        read(json!({"lsn_proc": 60, "messageType": "COMMIT", "lsn_commit": 60, "lsn": 60, "txId": 8})),
+        Some((Phase::Streaming, 60, None))
+    );
+    assert_eq!(read(json!({"position": 1})), None);
+}
+
+#[test]
+fn the_mode_the_offset_and_the_slot_decide_on_a_snapshot() {
+    let decide = |mode: &str, phase: Option<Phase>, restart: Option<Lsn>| {
+        let stored = phase.map(|phase| Position { commit: 50, phase, ..Position::default() });
+        let slot = restart.map(|restart| SlotState { restart: Some(restart), confirmed: restart + 1 });
+        let start = start::decide(&settings(&format!("snapshot.mode={mode}")), stored, slot).ok()?;
+        Some((start.takes_snapshot, start.position.map(|position| position.commit)))
+    };
+    assert_eq!(decide("initial", None, Some(40)), Some((true, None)));
+    assert_eq!(decide("initial", Some(Phase::InSnapshot), Some(40)), Some((true, Some(50))));
+    assert_eq!(decide("initial", Some(Phase::AfterSnapshot), Some(40)), Some((false, Some(50))));
+    assert_eq!(decide("initial", Some(Phase::Streaming), Some(60)), None);
+    assert_eq!(decide("initial", Some(Phase::Streaming), None), None);
+    assert_eq!(decide("when_needed", Some(Phase::Streaming), Some(60)), Some((true, None)));
+    assert_eq!(decide("always", Some(Phase::Streaming), Some(40)), Some((true, Some(50))));
+    assert_eq!(decide("no_data", None, Some(40)), Some((false, Some(41))));
+    assert_eq!(decide("initial_only", Some(Phase::AfterSnapshot), None), Some((false, None)));
+}
+
+#[test]
+fn the_key_is_that_of_the_time_of_the_change() {
+    let column = |name: &str, is_identity| RelationColumn {
+        is_identity,
+        name: name.to_owned(),
+        type_oid: 23,
+        modifier: -1,
+    };
+    let columns = vec![column("a", true), column("b", true), column("c", false)];
+    let relation = Relation { oid: 1, schema: String::new(), name: String::new(), identity: b'd', columns };
+    assert_eq!(key_positions(&relation, &["b".to_owned(), "a".to_owned()]), [1, 0]);
+    assert_eq!(key_positions(&relation, &["c".to_owned()]), [0, 1]);
+    assert_eq!(key_positions(&Relation { identity: b'f', ..relation }, &["c".to_owned()]), [2]);
+}
+
+#[test]
+fn what_is_not_supported_is_refused_by_its_key() {
+    let refused = |line: &str| {
+        Settings::read(&config(line))
+            .err()
+            .unwrap_or_default()
+            .into_iter()
+            .map(|problem| problem.key)
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(refused("database.sslmode=require slot.name=A skipped.operations=x").len(), 3);
+    assert_eq!(
+        refused("table.whitelist=a slot.drop.on.stop=false poll.interval.ms=5"),
+        ["table.include.list"]
+    );
+    assert_eq!(refused("table.include.list=a table.exclude.list=b"), ["table.exclude.list"]);
+    assert_eq!(refused("column.mask.hash.SHA-256.with.salt.secret=a"), ["column.mask.hash"]);
+    assert_eq!(refused("message.key.columns=a"), ["message.key.columns"]);
+}
+
+#[test]
+fn patterns_match_whole_names_and_names_are_adjusted() {
+    let selection = &settings(r"table.include.list=public\.a{1,2},.*\.B").selection;
+    assert_eq!(
+        ["aa", "aaa", "b", "ab"].map(|name| selection.has_table("public", name)),
+        [true, false, true, false]
+    );
+    assert_eq!(names::topic("p.other one.Odd-\"Name"), "p.other_one.Odd-_Name");
+    assert_eq!(Adjustment::Underscores.apply("1st.a-b", false), "_1st_a_b");
+    assert_eq!(Adjustment::Unicode.apply("a_b.c d", true), "a_u005fb.c_u0020d");
+}
