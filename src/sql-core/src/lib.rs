@@ -1,0 +1,1 @@
+//! ksqlDB's language: statements, types, expressions and functions; pure.
