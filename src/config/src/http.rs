@@ -15,6 +15,10 @@ pub struct HttpConfig {
     pub connect: Vec<Endpoint>,
     /// `milena.connect.config`.
     pub connect_config: Option<String>,
+    /// The addresses of the SQL server in `http.listeners`.
+    pub sql: Vec<Endpoint>,
+    /// `milena.sql.config`.
+    pub sql_config: Option<String>,
     /// `milena.http.allowed.origins`.
     pub allowed_origins: Vec<String>,
     /// `milena.http.max.connections`.
@@ -55,6 +59,8 @@ impl HttpConfig {
             registry: of("registry"),
             connect: of("connect"),
             connect_config: settings.get("milena.connect.config").map(str::to_owned),
+            sql: of("sql"),
+            sql_config: settings.get("milena.sql.config").map(str::to_owned),
             allowed_origins: settings.value("milena.http.allowed.origins").list().to_vec(),
             max_connections: size(settings, "milena.http.max.connections"),
             max_request_bytes: size(settings, "milena.http.max.request.bytes"),
@@ -67,10 +73,11 @@ impl HttpConfig {
 
 /// The service and its address.
 fn listener(text: &str) -> Result<(&'static str, Endpoint), String> {
-    const EXPECTED: &str = "expected registry://host:port or connect://host:port";
+    const EXPECTED: &str = "expected registry://host:port, connect://host:port or sql://host:port";
     let (name, address) =
         text.split_once("://").ok_or_else(|| format!("`{text}` names no service; {EXPECTED}"))?;
-    let service = ["registry", "connect"].into_iter().find(|service| service.eq_ignore_ascii_case(name));
+    let service =
+        ["registry", "connect", "sql"].into_iter().find(|service| service.eq_ignore_ascii_case(name));
     Ok((service.ok_or_else(|| format!("`{name}` is not a service; {EXPECTED}"))?, Endpoint::parse(address)?))
 }
 

@@ -6,7 +6,7 @@ use crate::key::{Key, Kind, key};
 
 /// The keys with type, default and check, in order of names.
 pub(super) static KEYS: &[Key] = &[
-    key("http.listeners", Kind::List, Text(""), Items).supported("The HTTP services to start, each with its address, such as registry://127.0.0.1:8081 or connect://127.0.0.1:8083."),
+    key("http.listeners", Kind::List, Text(""), Items).supported("The HTTP services to start, each with its address, such as registry://127.0.0.1:8081, connect://127.0.0.1:8083 or sql://127.0.0.1:8088."),
     key("milena.connect.config", Kind::Text, Null, Any).supported("The properties file of the Connect worker that http.listeners starts, with the keys of connect-distributed.properties."),
     key("milena.http.allowed.origins", Kind::List, Text(""), Items).supported("The origins of web pages that may make changes over HTTP, such as https://kafka.example.com."),
     key("milena.http.max.connections", Kind::Int, Text("4096"), AtLeast(1)).supported("The most open connections of an HTTP listener."),
@@ -19,4 +19,5 @@ pub(super) static KEYS: &[Key] = &[
     key("milena.registry.compatibility.level", Kind::Text, Text("BACKWARD"), OneOfAnyCase(&["NONE", "BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE"])).supported("The compatibility level of the Schema Registry until one is set through its API."),
     key("milena.registry.replication.factor", Kind::Short, Null, Between(1, 32767)).supported("The replication factor with which the Schema Registry creates its topics. The default is the offsets.topic.replication.factor of the brokers."),
     key("milena.registry.topic", Kind::Text, Text("_schemas"), NonEmpty).supported("The topic in which the Schema Registry stores schemas, and from which brokers validate schema ids."),
+    key("milena.sql.config", Kind::Text, Null, Any).supported("The properties file of the SQL server that http.listeners starts, with the keys of ksql-server.properties."),
 ];
