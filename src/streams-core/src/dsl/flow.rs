@@ -1,0 +1,202 @@
+//! A stream or a table without its types: a node of the graph, and what is known about its records.
+
+use std::cell::{RefCell, RefMut};
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use milena_types::TopicName;
+
+use super::graph::Graph;
+use super::options::StoreOptions;
+use crate::data::{Data, Message};
+use crate::error::BoxError;
+use crate::operator::{Operator, Sink, TableStore, Values};
+use crate::serdes::Codec;
+
+#[derive(Clone)]
+pub(super) struct Flow {
+    pub graph: Rc<RefCell<Graph>>,
+    pub node: usize,
+    pub keys: Codec,
+    pub values: Codec,
+    /// The topics whose partitions it follows.
+    pub sources: BTreeSet<TopicName>,
+    /// Its keys may have changed, so it must be repartitioned before it is grouped or joined.
+    pub rekeyed: bool,
+    /// If it comes from windows: how long after its end a window closes.
+    pub grace: Option<i64>,
+}
+
+impl Flow {
+    pub fn source(graph: &Rc<RefCell<Graph>>, topic: &str, keys: Codec, values: Codec) -> Flow {
+        let mut inner = graph.borrow_mut();
+        let (name, topic) = (inner.name("KSTREAM-SOURCE"), inner.topic(topic));
+        let node = inner.add_source(name, topic.clone(), keys.clone(), Values::Plain(values.clone()));
+        Flow {
+            graph: graph.clone(),
+            node,
+            keys,
+            values,
+            sources: [topic].into(),
+            rekeyed: false,
+            grace: None,
+        }
+    }
+
+    pub fn graph(&self) -> RefMut<'_, Graph> {
+        self.graph.borrow_mut()
+    }
+
+    pub fn name(&self) -> String {
+        self.graph().nodes[self.node].name.clone()
+    }
+
+    pub fn codecs(&self) -> [Codec; 2] {
+        [self.keys.clone(), self.values.clone()]
+    }
+
+    pub fn then_named(&self, name: String, operator: Operator, stores: &[usize]) -> Flow {
+        Flow { node: self.graph().add(name, operator, &[self.node], stores), ..self.clone() }
+    }
+
+    pub fn then(&self, prefix: &str, operator: Operator, stores: &[usize]) -> Flow {
+        let name = self.graph().name(prefix);
+        self.then_named(name, operator, stores)
+    }
+
+    pub fn map(
+        &self,
+        prefix: &str,
+        map: impl Fn(Message, &mut Vec<Message>) -> Result<(), BoxError> + Send + Sync + 'static,
+    ) -> Flow {
+        self.then(prefix, Operator::Map(Arc::new(map)), &[])
+    }
+
+    pub fn new_keys<K: Data>(self) -> Flow {
+        let keys = self.graph().codec::<K>();
+        Flow { keys, rekeyed: true, ..self }
+    }
+
+    pub fn new_values<V: Data>(self) -> Flow {
+        let values = self.graph().codec::<V>();
+        Flow { values, ..self }
+    }
+
+    /// If not, the mistake is noted.
+    pub fn same_builder(&self, other: &Flow) -> bool {
+        let same = Rc::ptr_eq(&self.graph, &other.graph);
+        if !same {
+            let mistake = format!("{} is combined with a stream or table of another builder", self.name());
+            self.graph().refuse(mistake);
+        }
+        same
+    }
+
+    /// `other`, or `self` in its place if it belongs to another builder.
+    pub fn partner<'a>(&'a self, other: &'a Flow) -> &'a Flow {
+        if self.same_builder(other) { other } else { self }
+    }
+
+    /// Notes that both need the same partitions. Returns their topics.
+    pub fn copartition(&self, other: &Flow) -> BTreeSet<TopicName> {
+        let sources = &self.sources | &other.sources;
+        self.graph().copartitioned.push(sources.clone());
+        sources
+    }
+
+    /// Merges the results of the two sides of a join, or of the inputs of a cogroup.
+    pub fn merged(name: String, parts: &[Flow]) -> Flow {
+        let parents = Vec::from_iter(parts.iter().map(|part| part.node));
+        Flow {
+            node: parts[0].graph().add(name, Operator::Merge, &parents, &[]),
+            sources: parts.iter().flat_map(|part| part.sources.iter().cloned()).collect(),
+            rekeyed: parts.iter().any(|part| part.rekeyed),
+            grace: parts.iter().map(|part| part.grace).reduce(|a, b| Some(a?.max(b?))).flatten(),
+            ..parts[0].clone()
+        }
+    }
+
+    pub fn sink(&self, name: String, topic: TopicName, values: Values) -> usize {
+        let sink = Sink { topic, keys: self.keys.clone(), values, source: None, needs_key: false };
+        self.then_named(name, Operator::Sink(sink), &[]).node
+    }
+
+    /// Sends the records through an internal topic.
+    pub fn through(&self, topic: &str, [sink, source]: [String; 2], values: Values) -> Flow {
+        let topic = self.graph().internal_topic(topic);
+        let sink = self.sink(sink, topic.clone(), values.clone());
+        let mut graph = self.graph();
+        let node = graph.add_source(source, topic.clone(), self.keys.clone(), values);
+        if let Operator::Sink(sink) = &mut graph.nodes[sink].operator {
+            sink.source = Some(node);
+        }
+        if let Operator::Source(source) = &mut graph.nodes[node].operator {
+            source.repartition = Some(None);
+        }
+        Flow { node, sources: [topic].into(), rekeyed: false, ..self.clone() }
+    }
+
+    /// Sends the records through the topic `NAME-repartition`.
+    pub fn repartition(&self, name: &str) -> Flow {
+        let topic = format!("{}-repartition", name.strip_suffix("-repartition").unwrap_or(name));
+        let [sink, _, source] =
+            ["SINK", "FILTER", "SOURCE"].map(|kind| self.graph().name(&format!("KSTREAM-{kind}")));
+        let flow = self.through(&topic, [sink, source], Values::Plain(self.values.clone()));
+        if let Operator::Sink(sink) = &mut self.graph().nodes[flow.node - 1].operator {
+            sink.needs_key = true;
+        }
+        flow
+    }
+
+    /// Repartitions the records if their keys may have changed. Operators that ask for the same name share the topic.
+    pub fn by_key(&self, name: &str) -> Flow {
+        if !self.rekeyed {
+            return self.clone();
+        }
+        let topic = format!("{}-{name}-repartition", self.graph().application_id);
+        let Some(shared) = self.shared(&topic) else { return self.repartition(name) };
+        for kind in ["KSTREAM-SINK", "KSTREAM-FILTER", "KSTREAM-SOURCE"] {
+            self.graph().name(kind);
+        }
+        shared
+    }
+
+    /// The records of an internal topic to which this flow already writes.
+    pub fn shared(&self, topic: &str) -> Option<Flow> {
+        let graph = self.graph();
+        graph.nodes[self.node].children.iter().find_map(|child| match &graph.nodes[*child].operator {
+            Operator::Sink(Sink { topic: name, source: Some(node), .. }) if name.as_str() == topic => {
+                Some(Flow { node: *node, sources: [name.clone()].into(), rekeyed: false, ..self.clone() })
+            }
+            _ => None,
+        })
+    }
+
+    /// Reads the records as a table. Its store exists if it has a name, or if another operator needs it.
+    pub fn table(&self, name: String, store_name: String, options: &StoreOptions) -> Flow {
+        let mut graph = self.graph();
+        let store = graph.add_table_store(store_name, self.codecs(), options);
+        graph.stores[store].used = options.name.is_some();
+        let values = graph.stores[store].values.clone();
+        let after_filter =
+            matches!(&graph.nodes[self.node].operator, Operator::TableMap(map) if map.is_filter);
+        drop(graph);
+        Flow {
+            values,
+            ..self.then_named(name, Operator::TableStore(TableStore { store, after_filter }), &[store])
+        }
+    }
+
+    /// Sets the timestamp extractor of the source at this node, or at the parent of this table.
+    pub fn extract_timestamps(&self, extractor: Arc<dyn Fn(&Message) -> i64 + Send + Sync>) {
+        let mut graph = self.graph();
+        let node = &graph.nodes[self.node];
+        let at = if matches!(node.operator, Operator::TableStore(_)) { node.parents[0] } else { self.node };
+        let name = node.name.clone();
+        match &mut graph.nodes[at].operator {
+            Operator::Source(source) if source.repartition.is_none() => source.extractor = Some(extractor),
+            _ => graph.refuse(format!("`timestamps` must directly follow `stream` or `table`, not {name}")),
+        }
+    }
+}

@@ -1,0 +1,221 @@
+//! The nodes and stores of a topology while it is built.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use milena_types::TopicName;
+
+use super::options::StoreOptions;
+use crate::data::Data;
+use crate::operator::{Getter, Operator, Source, Values};
+use crate::processor::Handle;
+use crate::serdes::{Codec, Serde};
+use crate::store::{Changelog, Layout, SlotKind, StoreSpec};
+use crate::topology::Node;
+
+/// The changelog of a window store is kept this much longer than the store: `windowstore.changelog.additional.retention.ms`.
+const ADDITIONAL_RETENTION: i64 = 24 * 60 * 60 * 1000;
+
+#[derive(Clone)]
+pub(super) struct Graph {
+    pub application_id: String,
+    pub nodes: Vec<Node>,
+    pub stores: Vec<StoreSpec>,
+    /// The serde of a type, where nothing else names one.
+    pub defaults: Vec<Codec>,
+    /// Topics that are joined.
+    pub copartitioned: Vec<BTreeSet<TopicName>>,
+    /// The first mistake. Building goes on, so that the methods of the DSL need not return errors.
+    pub mistake: Option<String>,
+    /// Kafka Streams numbers nodes and stores with one counter, and the numbers appear in the names of topics.
+    next_number: u32,
+}
+
+pub(super) fn topic_configs(configs: &[(&str, &str)]) -> BTreeMap<String, String> {
+    let configs = configs.iter().chain(&[("message.timestamp.type", "CreateTime")]);
+    configs.map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
+}
+
+fn changelog_configs(layout: Layout) -> BTreeMap<String, String> {
+    let Layout::Segmented(segments) = layout else { return topic_configs(&[("cleanup.policy", "compact")]) };
+    let policy = if segments.kind == SlotKind::Record { "delete" } else { "compact,delete" };
+    let retention = segments.retention.saturating_add(ADDITIONAL_RETENTION).to_string();
+    topic_configs(&[("cleanup.policy", policy), ("retention.ms", &retention)])
+}
+
+impl Graph {
+    pub fn new(application_id: &str) -> Graph {
+        let (string, long, bytes) = (Serde::string().codec, Serde::long().codec, Serde::bytes().codec);
+        let mut graph = Graph {
+            application_id: application_id.to_owned(),
+            nodes: Vec::new(),
+            stores: Vec::new(),
+            defaults: vec![string, long, bytes, Serde::integer().codec, Serde::double().codec],
+            copartitioned: Vec::new(),
+            mistake: None,
+            next_number: 0,
+        };
+        if let Err(error) = TopicName::new(application_id) {
+            graph
+                .refuse(format!("the application id {application_id:?} must be a valid topic name: {error}"));
+        }
+        graph
+    }
+
+    pub fn refuse(&mut self, mistake: String) {
+        self.mistake.get_or_insert(mistake);
+    }
+
+    pub fn codec<T: Data>(&self) -> Codec {
+        self.default_for(Codec::missing::<T>())
+    }
+
+    fn default_for(&self, missing: Codec) -> Codec {
+        self.defaults
+            .iter()
+            .rev()
+            .find(|default| default.type_id == missing.type_id)
+            .cloned()
+            .unwrap_or(missing)
+    }
+
+    pub fn name(&mut self, prefix: &str) -> String {
+        self.next_number += 1;
+        format!("{prefix}-{:010}", self.next_number - 1)
+    }
+
+    /// A generated name, unless the application gave one. The number is used up either way.
+    pub fn name_or(&mut self, given: Option<&str>, suffix: &str, prefix: &str) -> String {
+        let generated = self.name(prefix);
+        given.map_or(generated, |given| format!("{given}{suffix}"))
+    }
+
+    pub fn store_name(&mut self, options: &StoreOptions, prefix: &str) -> String {
+        options.name.clone().unwrap_or_else(|| self.name(&format!("{prefix}-STATE-STORE")))
+    }
+
+    pub fn topic(&mut self, name: &str) -> TopicName {
+        TopicName::new(name).unwrap_or_else(|error| {
+            self.refuse(format!("{name:?} is not a valid topic name: {error}"));
+            TopicName::new("invalid").expect("the name is valid")
+        })
+    }
+
+    pub fn internal_topic(&mut self, name: &str) -> TopicName {
+        self.topic(&format!("{}-{name}", self.application_id))
+    }
+
+    pub fn add(&mut self, name: String, operator: Operator, parents: &[usize], stores: &[usize]) -> usize {
+        let node = self.nodes.len();
+        parents.iter().for_each(|parent| self.nodes[*parent].children.push(node));
+        let stores = Vec::from_iter(BTreeSet::from_iter(stores.iter().copied()));
+        self.nodes.push(Node { name, operator, parents: parents.to_vec(), children: Vec::new(), stores });
+        node
+    }
+
+    pub fn add_source(&mut self, name: String, topic: TopicName, keys: Codec, values: Values) -> usize {
+        let source = Source { topic, keys, values, extractor: None, repartition: None };
+        self.add(name, Operator::Source(source), &[], &[])
+    }
+
+    /// Adds a store of plain values, with no cache. The caller changes what differs.
+    pub fn add_store(
+        &mut self,
+        name: String,
+        layout: Layout,
+        [keys, values]: [Codec; 2],
+        options: &StoreOptions,
+    ) -> usize {
+        let topic = format!("{}-{name}-changelog", self.application_id);
+        if options.retention.is_some() && !matches!(layout, Layout::Segmented(_)) {
+            self.refuse(format!("the store {name} has no windows, so it cannot have a retention"));
+        }
+        let mut configs = changelog_configs(layout);
+        configs.extend(options.configs.clone());
+        // an invalid name is reported when the topology is built, if the store is used
+        let changelog = TopicName::new(&topic).ok().filter(|_| !options.unlogged);
+        self.stores.push(StoreSpec {
+            name,
+            changelog: changelog.map(|topic| Changelog { topic, configs }),
+            global: false,
+            layout,
+            timestamped: false,
+            keys,
+            values: options.values.clone().unwrap_or(values),
+            windowed: None,
+            topic,
+            used: true,
+            cached_for: None,
+            send_old: false,
+            clocks: 0,
+        });
+        self.stores.len() - 1
+    }
+
+    /// Adds the store of a table whose updates the next node passes on.
+    pub fn add_table_store(&mut self, name: String, codecs: [Codec; 2], options: &StoreOptions) -> usize {
+        let store = self.add_store(name, Layout::KeyValue, codecs, options);
+        self.stores[store].timestamped = true;
+        self.stores[store].cached_for = Some(self.nodes.len()).filter(|_| !options.uncached);
+        store
+    }
+
+    /// The position of a store; `None`, after a mistake is noted, if it belongs to another builder.
+    pub fn resolve(&mut self, handle: &Handle) -> Option<usize> {
+        if self.stores.get(handle.store).is_some_and(|spec| handle.is(spec)) {
+            return Some(handle.store);
+        }
+        self.refuse(format!("the store {} belongs to another builder", handle.name));
+        None
+    }
+
+    /// Makes a table send the values that its updates replace. Without `force` no store is added for it. Returns whether
+    /// it does now.
+    pub fn send_old(&mut self, node: usize, force: bool) -> bool {
+        let parents = self.nodes[node].parents.clone();
+        match &mut self.nodes[node].operator {
+            Operator::TableStore(table) if !force && !self.stores[table.store].used => false,
+            Operator::TableStore(_) | Operator::Aggregate(_) | Operator::TableAggregate(_) => {
+                let store = &mut self.stores[self.nodes[node].stores[0]];
+                (store.used, store.send_old) = (true, true);
+                true
+            }
+            Operator::TableMap(_) => {
+                let sends = self.send_old(parents[0], force);
+                if let Operator::TableMap(map) = &mut self.nodes[node].operator {
+                    map.send_old |= sends;
+                }
+                sends
+            }
+            Operator::TableJoin { join, send_old: sends @ false, .. } => {
+                *sends = true;
+                join.tables.into_iter().all(|table| self.send_old(table, true))
+            }
+            Operator::Merge => parents.into_iter().all(|parent| self.send_old(parent, force)),
+            _ => true,
+        }
+    }
+
+    /// How to read a table. Its stores are used from now on.
+    pub fn getter(&mut self, node: usize) -> Getter {
+        let Node { operator, parents, stores, .. } = self.nodes[node].clone();
+        match operator {
+            Operator::TableMap(map) => Getter::Mapped(Arc::new(self.getter(parents[0])), map.map),
+            Operator::TableJoin { join, .. } => Getter::Joined(join),
+            Operator::Suppress(it) => Getter::Suppressed(Arc::new(self.getter(parents[0])), it.store),
+            Operator::Merge => self.getter(parents[0]),
+            _ => {
+                self.stores[stores[0]].used = true;
+                Getter::Store(stores[0])
+            }
+        }
+    }
+
+    /// As `getter`, for a join of two tables. A join that read updates before it is told of them would compute old results
+    /// that it never emitted, so these stores have no cache.
+    pub fn uncached_getter(&mut self, node: usize) -> Getter {
+        let getter = self.getter(node);
+        getter.stores().into_iter().for_each(|store| self.stores[store].cached_for = None);
+        getter
+    }
+}

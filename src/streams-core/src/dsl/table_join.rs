@@ -1,0 +1,199 @@
+//! Joins of two tables, on their keys or on a foreign key.
+
+use std::sync::Arc;
+
+use super::erase::{self, Function};
+use super::flow::Flow;
+use super::options::{ForeignKeyJoin, StoreOptions};
+use super::table::Table;
+use crate::data::Data;
+use crate::operator::{Binary, ForeignJoin, ForeignStep, JoinKind, Operator, Part, Side, TableJoin, Values};
+use crate::serdes::{Codec, Serde};
+use crate::store::Layout;
+
+impl<K: Data, V: Data> Table<K, V> {
+    /// A row for each key that both tables have.
+    pub fn join<V2: Data, R: Data>(
+        &self,
+        other: &Table<K, V2>,
+        joiner: impl Fn(&V, &V2) -> R + Function,
+    ) -> Table<K, R> {
+        Table::new(join(&self.0, &other.0, JoinKind::Inner, erase::inner(joiner)).new_values::<R>())
+    }
+
+    /// A row for each key of this table.
+    pub fn left_join<V2: Data, R: Data>(
+        &self,
+        other: &Table<K, V2>,
+        joiner: impl Fn(&V, Option<&V2>) -> R + Function,
+    ) -> Table<K, R> {
+        Table::new(join(&self.0, &other.0, JoinKind::Left, erase::left(joiner)).new_values::<R>())
+    }
+
+    /// A row for each key of either table.
+    pub fn outer_join<V2: Data, R: Data>(
+        &self,
+        other: &Table<K, V2>,
+        joiner: impl Fn(Option<&V>, Option<&V2>) -> R + Function,
+    ) -> Table<K, R> {
+        Table::new(join(&self.0, &other.0, JoinKind::Outer, erase::outer(joiner)).new_values::<R>())
+    }
+
+    /// A row for each row of this table whose `foreign_key` the other table has. The serde of this table must give equal
+    /// values equal bytes.
+    pub fn join_on<K2: Data, V2: Data, R: Data>(
+        &self,
+        other: &Table<K2, V2>,
+        foreign_key: impl Fn(&K, &V) -> Option<K2> + Function,
+        joiner: impl Fn(&V, &V2) -> R + Function,
+        names: impl Into<ForeignKeyJoin<R>>,
+    ) -> Table<K, R> {
+        let extract = erase::binary(move |key, value| foreign_key(key?, value?));
+        self.foreign(&other.0, JoinKind::Inner, [extract, erase::inner(joiner)], names.into())
+    }
+
+    /// As `join_on`, with a row for each row of this table.
+    pub fn left_join_on<K2: Data, V2: Data, R: Data>(
+        &self,
+        other: &Table<K2, V2>,
+        foreign_key: impl Fn(&K, &V) -> Option<K2> + Function,
+        joiner: impl Fn(&V, Option<&V2>) -> R + Function,
+        names: impl Into<ForeignKeyJoin<R>>,
+    ) -> Table<K, R> {
+        let extract = erase::binary(move |key, value| foreign_key(key?, value?));
+        self.foreign(&other.0, JoinKind::Left, [extract, erase::left(joiner)], names.into())
+    }
+
+    fn foreign<R: Data>(
+        &self,
+        other: &Flow,
+        kind: JoinKind,
+        functions: [Binary; 2],
+        it: ForeignKeyJoin<R>,
+    ) -> Table<K, R> {
+        let values = self.0.graph().codec::<R>();
+        let names = Names::new(&self.0, it.name.as_deref(), &it.result.0);
+        Table::new(foreign_join(
+            [&self.0, self.0.partner(other)],
+            kind,
+            functions,
+            names,
+            values,
+            &it.result.0,
+        ))
+    }
+}
+
+fn join(left: &Flow, right: &Flow, kind: JoinKind, joiner: Binary) -> Flow {
+    let flows = [left, left.partner(right)];
+    left.copartition(flows[1]);
+    let mut graph = left.graph();
+    let [merge, this, other] =
+        ["KTABLE-MERGE", "KTABLE-JOINTHIS", "KTABLE-JOINOTHER"].map(|it| graph.name(it));
+    let tables = flows.map(|flow| flow.node);
+    for side in [Side::Left, Side::Right].into_iter().filter(|side| kind.keeps(*side)) {
+        graph.send_old(tables[side as usize], true);
+    }
+    let getters = tables.map(|table| graph.uncached_getter(table));
+    drop(graph);
+    let join = Arc::new(TableJoin { kind, joiner, tables, getters });
+    let side = |name: String, side: Side| {
+        let operator = Operator::TableJoin { join: join.clone(), side, send_old: false };
+        flows[side as usize].then_named(name, operator, &join.getters[side.other() as usize].stores())
+    };
+    Flow::merged(merge, &[side(this, Side::Left), side(other, Side::Right)])
+}
+
+/// The names in a foreign-key join.
+struct Names {
+    registrations: String,
+    subscribe: String,
+    registration_ends: [String; 2],
+    store: String,
+    register: String,
+    notify: String,
+    responses: String,
+    response_ends: [String; 2],
+    resolve: String,
+    result: String,
+    result_store: String,
+}
+
+impl Names {
+    /// The order is that in which Kafka Streams numbers them.
+    fn new(flow: &Flow, given: Option<&str>, result: &StoreOptions) -> Names {
+        let name = |suffix: &str, prefix: &str| {
+            flow.graph().name_or(given, &format!("-subscription-{suffix}"), prefix)
+        };
+        let step = |suffix: &str, kind: &str| name(suffix, &format!("KTABLE-FK-JOIN-SUBSCRIPTION-{kind}"));
+        let ends = |topic: &str| {
+            [name(&format!("{topic}-sink"), "KTABLE-SINK"), name(&format!("{topic}-source"), "KTABLE-SOURCE")]
+        };
+        Names {
+            registrations: step("registration", "REGISTRATION") + "-topic",
+            subscribe: step("registration-processor", "REGISTRATION"),
+            registration_ends: ends("registration"),
+            store: step("store", "STATE-STORE"),
+            // one node here does the work of two there
+            register: (step("receive", "PROCESSOR"), step("join-foreign", "PROCESSOR")).0,
+            notify: step("notify", "PROCESSOR"),
+            responses: step("response", "RESPONSE") + "-topic",
+            response_ends: ends("response"),
+            resolve: step("response-resolver", "RESPONSE-RESOLVER-PROCESSOR"),
+            result: name("result", "KTABLE-FK-JOIN-OUTPUT"),
+            result_store: flow.graph().store_name(result, "KTABLE-FK-JOIN-OUTPUT"),
+        }
+    }
+}
+
+fn foreign_join(
+    [left, right]: [&Flow; 2],
+    kind: JoinKind,
+    [extract, joiner]: [Binary; 2],
+    names: Names,
+    values: Codec,
+    result: &StoreOptions,
+) -> Flow {
+    let (mut graph, bytes) = (left.graph(), Serde::bytes().codec);
+    let [left_getter, right_getter] = [left.node, right.node].map(|table| {
+        graph.send_old(table, true);
+        graph.uncached_getter(table)
+    });
+    let codecs = [bytes.clone(), bytes.clone()];
+    let subscriptions = graph.add_store(names.store, Layout::Internal, codecs, &StoreOptions::default());
+    graph.stores[subscriptions].timestamped = true;
+    let (left_stores, right_stores) =
+        (left_getter.stores(), [right_getter.stores(), vec![subscriptions]].concat());
+    let topic = format!("{}-{}", graph.application_id, names.registrations);
+    let join = Arc::new(ForeignJoin {
+        kind,
+        extract,
+        joiner,
+        left: left_getter,
+        right: right_getter,
+        subscriptions,
+        primary_keys: Part(left.keys.clone(), format!("{topic}-pk")),
+        foreign_keys: Part(right.keys.clone(), format!("{topic}-fk")),
+        left_values: Part(left.values.clone(), format!("{topic}-vh")),
+        right_values: Part(right.values.clone(), format!("{}-{}", graph.application_id, names.responses)),
+    });
+    drop(graph);
+    let step = |flow: &Flow, name: String, step: ForeignStep, stores: &[usize], keys: &Codec| Flow {
+        keys: keys.clone(),
+        ..flow.then_named(name, Operator::ForeignJoin(join.clone(), step), stores)
+    };
+    let registrations = step(left, names.subscribe, ForeignStep::Subscribe, &[], &right.keys);
+    let registrations =
+        registrations.through(&names.registrations, names.registration_ends, Values::Plain(bytes.clone()));
+    registrations.copartition(right);
+    let merge = format!("{}-merge", names.response_ends[0]);
+    let answers = [
+        step(&registrations, names.register, ForeignStep::Register, &right_stores, &left.keys),
+        step(right, names.notify, ForeignStep::Notify, &[subscriptions], &left.keys),
+    ];
+    let responses =
+        Flow::merged(merge, &answers).through(&names.responses, names.response_ends, Values::Plain(bytes));
+    let sources = responses.copartition(left);
+    let resolved = step(&responses, names.resolve, ForeignStep::Resolve, &left_stores, &left.keys);
+    Flow { values, sources, ..resolved }.table(names.result, names.result_store, result)
+}

@@ -1,0 +1,205 @@
+//! Aggregations of streams: without windows, in time windows and in sessions; and the emission of closed windows.
+
+use bytes::Bytes;
+
+use super::Fold;
+use crate::data::{Datum, Message};
+use crate::error::Fault;
+use crate::store::Stored;
+use crate::task::{Context, Skip};
+use crate::window::{SessionWindows, TimeWindows, Window, WindowRule};
+
+/// The functions of an aggregation.
+#[derive(Clone)]
+pub(crate) struct Folds {
+    pub add: Fold,
+    /// For sessions: adds the aggregate of a session, in place of a value.
+    pub merge: Option<Fold>,
+    /// `add` does not look at values. Kafka Streams counts null values in time windows and sessions.
+    pub counts: bool,
+}
+
+#[derive(Clone)]
+pub(crate) struct Aggregate {
+    pub store: usize,
+    /// Its stream time, among those of the store.
+    pub clock: usize,
+    pub rule: WindowRule,
+    pub on_close: bool,
+    pub folds: Folds,
+}
+
+impl Aggregate {
+    pub async fn process(&self, context: &mut Context, message: Message) -> Result<(), Fault> {
+        let takes_null =
+            self.folds.counts && matches!(self.rule, WindowRule::Time(_) | WindowRule::Session(_));
+        let Some(key) = message.key.any() else {
+            context.skip(Skip::NullKey);
+            return Ok(());
+        };
+        if message.value.is_null() && !takes_null {
+            context.skip(Skip::NullValue);
+            return Ok(());
+        }
+        context.stores[self.store].select(key)?;
+        let may_close = match self.rule {
+            WindowRule::None => {
+                let (aggregate, timestamp) = context.stores[self.store].read().await?;
+                let old = context.old_value(self.store, &aggregate);
+                let value = (self.folds.add)(&message.key, &message.value, aggregate);
+                let timestamp = timestamp.max(message.timestamp);
+                return context.update(self.store, Message { value, old, timestamp, ..message });
+            }
+            WindowRule::Time(windows) => self.time_windows(context, &message, windows).await?,
+            WindowRule::Sliding(windows) => self.sliding_windows(context, &message, windows).await?,
+            WindowRule::Session(windows) => self.sessions(context, &message, windows).await?,
+        };
+        if may_close && self.on_close {
+            return self.emit_closed(context, Message { old: Datum::Null, ..message }).await;
+        }
+        Ok(())
+    }
+
+    /// Advances the stream time of the operator. Returns the time before which windows are closed.
+    pub(super) fn advance(&self, context: &mut Context, timestamp: i64) -> i64 {
+        context.stores[self.store]
+            .advance(self.clock, timestamp)
+            .saturating_sub(self.rule.grace().unwrap_or(0))
+    }
+
+    pub(super) fn late(&self, context: &mut Context, window: Window) {
+        context.skip(Skip::Late { window, stream_time: context.stores[self.store].clocks[self.clock] });
+    }
+
+    /// Writes a window of the selected key, and passes the change on.
+    pub(super) fn put(
+        &self,
+        context: &mut Context,
+        message: &Message,
+        window: Window,
+        (value, timestamp): Stored,
+        old: Datum,
+    ) -> Result<(), Fault> {
+        let state = &mut context.stores[self.store];
+        state.select_window(window);
+        state.write(value.any(), timestamp, &message.headers)?;
+        if let Some(keys) = state.spec.windowed.filter(|_| !self.on_close && !state.is_cached()) {
+            let mut update = message.derive((keys.wrap)(message.key.clone(), window), value, timestamp);
+            update.old = old;
+            context.emit(update);
+        }
+        Ok(())
+    }
+
+    /// Adds `message` to the aggregate that `window` has.
+    pub(super) fn add(
+        &self,
+        context: &mut Context,
+        message: &Message,
+        window: Window,
+        (aggregate, timestamp): Stored,
+    ) -> Result<(), Fault> {
+        let old = context.old_value(self.store, &aggregate);
+        let value = (self.folds.add)(&message.key, &message.value, aggregate);
+        self.put(context, message, window, (value, timestamp.max(message.timestamp)), old)
+    }
+
+    async fn time_windows(
+        &self,
+        context: &mut Context,
+        message: &Message,
+        windows: TimeWindows,
+    ) -> Result<bool, Fault> {
+        let close = self.advance(context, message.timestamp);
+        for window in windows.containing(message.timestamp) {
+            if window.end > close {
+                context.stores[self.store].select_window(window);
+                let stored = context.stores[self.store].read().await?;
+                self.add(context, message, window, stored)?;
+            } else {
+                self.late(context, window);
+            }
+        }
+        Ok(true)
+    }
+
+    async fn sessions(
+        &self,
+        context: &mut Context,
+        message: &Message,
+        SessionWindows { gap, .. }: SessionWindows,
+    ) -> Result<bool, Fault> {
+        let time = message.timestamp;
+        let close = self.advance(context, time);
+        let mut near = context.stores[self.store].fetch(time - gap, i64::MAX).await?;
+        near.retain(|(session, _)| session.start <= time.saturating_add(gap));
+        let alone = Window { start: time, end: time };
+        let span = |a: Window, b: Window| Window { start: a.start.min(b.start), end: a.end.max(b.end) };
+        let merged = near.iter().map(|(session, _)| *session).fold(alone, span);
+        if merged.end < close {
+            self.late(context, merged);
+            return Ok(true);
+        }
+        // the updates of sessions have no headers in Kafka Streams
+        let bare = Message { key: message.key.clone(), ..Message::default() };
+        let (mut aggregate, mut replaced) = (Datum::Null, Datum::Null);
+        if let Some(merge) = &self.folds.merge {
+            aggregate = near.iter().fold(aggregate, |sum, (_, (value, _))| merge(&message.key, value, sum));
+        }
+        let value = (self.folds.add)(&message.key, &message.value, aggregate);
+        // the old sessions must stay if the new one cannot be written
+        if !near.is_empty() {
+            let spec = &context.stores[self.store].spec;
+            spec.values.to_vec(&spec.topic, &value)?;
+        }
+        for (session, (old, _)) in near {
+            if merged == alone {
+                replaced = old;
+            } else {
+                self.put(context, &bare, session, (Datum::Null, session.end), old)?;
+            }
+        }
+        self.put(context, &bare, merged, (value, merged.end), replaced)?;
+        Ok(true)
+    }
+
+    /// The times in the index of the windows that are closed and not yet emitted.
+    fn closed(&self, emitted: i64, close: i64) -> Option<(i64, i64)> {
+        let span = match self.rule {
+            WindowRule::Time(windows) => windows.size,
+            rule => rule.size().unwrap_or(0).saturating_add(1),
+        };
+        let (from, to) = (emitted.saturating_sub(span).saturating_add(1).max(0), close.saturating_sub(span));
+        let last_start = match self.rule {
+            WindowRule::Time(windows) if to > 0 => to - to % windows.advance,
+            _ => to,
+        };
+        (from <= last_start).then_some((from, to))
+    }
+
+    /// Emits one page of closed windows, oldest first.
+    pub async fn emit_closed(&self, context: &mut Context, message: Message) -> Result<(), Fault> {
+        let state = &mut context.stores[self.store];
+        let close = state.clocks[self.clock].saturating_sub(self.rule.grace().unwrap_or(0));
+        let (Some(times), Some(segments)) = (self.closed(state.emitted, close), state.spec.segments()) else {
+            return Ok(());
+        };
+        let mut page = segments.index_page(&*state.raw, message.old.get::<Bytes>(), times).await?;
+        for (key, slot) in page.iter().filter_map(|index| segments.split_index(index)) {
+            let entry = segments.entry(key, slot);
+            if let Some(value) = state.raw.get(&entry).await? {
+                let (value, timestamp) = state.spec.value(&value)?;
+                let timestamp = if timestamp < 0 { slot.time } else { timestamp };
+                context.emitted.push(message.derive(state.spec.key(&entry)?, value, timestamp));
+            }
+        }
+        match page.pop() {
+            Some(cursor) => context.resume_later(Message { old: Datum::new(cursor), ..message }),
+            None => {
+                state.emitted = close;
+                state.expire();
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,318 @@
+//! The stores of processors. A handle names a store; the processor's context holds the data of its task.
+
+use std::marker::PhantomData;
+use std::ops::Bound;
+use std::sync::Arc;
+
+use super::{Access, ProcessorContext};
+use crate::data::{Data, Datum};
+use crate::dsl::GlobalTable;
+use crate::error::{ErrorKind, Fault, StoreError};
+use crate::store::{Entry, Row, State, Stored};
+use crate::window::{Window, Windowed};
+
+/// A store of a builder.
+#[derive(Clone, Debug)]
+pub struct Handle {
+    pub(crate) store: usize,
+    pub(crate) name: Arc<str>,
+    /// Tells a store from that of another builder at the same position.
+    pub(crate) types: [std::any::TypeId; 2],
+}
+
+impl Handle {
+    pub(crate) fn is(&self, spec: &crate::StoreSpec) -> bool {
+        *spec.name == *self.name && self.types == [spec.keys.type_id, spec.values.type_id]
+    }
+}
+
+/// A store that can be connected to a processor.
+pub trait StoreHandle {
+    #[doc(hidden)]
+    fn handle(&self) -> &Handle;
+}
+
+type Key<'a> = &'a (dyn std::any::Any + Sync);
+
+impl Access<'_> {
+    fn state(&mut self, handle: &Handle) -> Result<&mut State, StoreError> {
+        let context = &mut *self.context;
+        let node = &context.plan.nodes[context.node];
+        let connected = |state: &&mut State| state.spec.global || node.stores.contains(&handle.store);
+        context
+            .stores
+            .get_mut(handle.store)
+            .filter(|state| handle.is(&state.spec))
+            .filter(connected)
+            .ok_or_else(|| {
+                StoreError(format!(
+                    "the store {} is not connected to {}: pass it to `process`",
+                    handle.name, node.name
+                ))
+            })
+    }
+
+    fn check<T>(&mut self, result: Result<T, Fault>) -> Result<T, StoreError> {
+        result.map_err(|fault| {
+            let (kind, error) = (fault.kind, StoreError::from(fault));
+            if kind == ErrorKind::Store {
+                self.broken = Some(error.clone());
+            }
+            error
+        })
+    }
+
+    fn select(
+        &mut self,
+        handle: &Handle,
+        key: Key<'_>,
+        window: Option<Window>,
+    ) -> Result<&mut State, StoreError> {
+        if let Some(Window { start, end }) =
+            window.filter(|window| window.start < 0 || window.end < window.start)
+        {
+            return Err(StoreError(format!(
+                "the window from {start} to {end} is not valid in {}",
+                handle.name
+            )));
+        }
+        let state = self.state(handle)?;
+        state.select(key)?;
+        window.into_iter().for_each(|window| state.select_window(window));
+        Ok(state)
+    }
+
+    async fn get(
+        &mut self,
+        handle: &Handle,
+        key: Key<'_>,
+        window: Option<Window>,
+    ) -> Result<Datum, StoreError> {
+        let result = self.select(handle, key, window)?.read().await;
+        Ok(self.check(result)?.0)
+    }
+
+    fn put(
+        &mut self,
+        handle: &Handle,
+        key: Key<'_>,
+        window: Option<Window>,
+        value: Option<&dyn std::any::Any>,
+    ) -> Result<(), StoreError> {
+        let timestamp = self.timestamp;
+        Ok(self.select(handle, key, window)?.write(value, timestamp, &[])?)
+    }
+
+    async fn fetch(
+        &mut self,
+        handle: &Handle,
+        key: Key<'_>,
+        (from, to): (i64, i64),
+    ) -> Result<Vec<(Window, Stored)>, StoreError> {
+        let result = self.select(handle, key, None)?.fetch(from, to).await;
+        self.check(result)
+    }
+
+    async fn fetch_all(
+        &mut self,
+        handle: &Handle,
+        from: i64,
+        to: i64,
+        limit: usize,
+    ) -> Result<Vec<Row>, StoreError> {
+        let state = self.state(handle)?;
+        let result = state.spec.all_windows(&*state.raw, (from.max(state.horizon()), to), limit).await;
+        self.check(result)
+    }
+}
+
+fn windows<V: Data>(found: Vec<(Window, Stored)>) -> Vec<(Window, V)> {
+    found.into_iter().filter_map(|(window, (value, _))| Some((window, value.typed()?))).collect()
+}
+
+fn at(start: i64) -> Option<Window> {
+    Some(Window { start, end: start })
+}
+
+macro_rules! handle {
+    ($(#[$doc:meta])* $name:ident) => {
+        $(#[$doc])*
+        ///
+        /// Its methods fail if the store is not connected to the processor, or a key or value cannot be serialised. If the
+        /// store cannot be read, the task fails whatever the processor does with the error.
+        #[derive(Clone, Debug)]
+        pub struct $name<K, V>(pub(crate) Handle, pub(crate) PhantomData<fn(K) -> V>);
+
+        impl<K, V> StoreHandle for $name<K, V> {
+            fn handle(&self) -> &Handle {
+                &self.0
+            }
+        }
+    };
+}
+
+handle!(
+    /// A value for each key.
+    KeyValueStore
+);
+handle!(
+    /// A value for each key and start of a window, until the retention has passed.
+    WindowStore
+);
+handle!(
+    /// A value for each key and session, until the retention has passed.
+    SessionStore
+);
+
+impl<K: Data, V: Data> KeyValueStore<K, V> {
+    /// The value of `key`.
+    pub async fn get<A, B>(
+        &self,
+        context: &mut ProcessorContext<'_, A, B>,
+        key: &K,
+    ) -> Result<Option<V>, StoreError> {
+        Ok(context.access.get(&self.0, key, None).await?.typed())
+    }
+
+    /// Sets the value of `key`.
+    pub fn put<A, B>(
+        &self,
+        context: &mut ProcessorContext<'_, A, B>,
+        key: &K,
+        value: &V,
+    ) -> Result<(), StoreError> {
+        context.access.put(&self.0, key, None, Some(value))
+    }
+
+    /// Removes `key`.
+    pub fn delete<A, B>(&self, context: &mut ProcessorContext<'_, A, B>, key: &K) -> Result<(), StoreError> {
+        context.access.put(&self.0, key, None, None)
+    }
+
+    /// The first `limit` entries of a range, or the last ones if `reverse`, in the order of the serialised keys.
+    pub async fn range<A, B>(
+        &self,
+        context: &mut ProcessorContext<'_, A, B>,
+        from: Bound<&K>,
+        to: Bound<&K>,
+        reverse: bool,
+        limit: usize,
+    ) -> Result<Vec<Entry<K, V>>, StoreError> {
+        let state = context.access.state(&self.0)?;
+        let result = state.spec.range(&*state.raw, state.spec.bounds(from, to)?, reverse, limit).await;
+        context.access.check(result).map(Row::typed)
+    }
+}
+
+impl<K: Data, V: Data> WindowStore<K, V> {
+    /// The value of `key` in the window that begins at `start`.
+    pub async fn get<A, B>(
+        &self,
+        context: &mut ProcessorContext<'_, A, B>,
+        key: &K,
+        start: i64,
+    ) -> Result<Option<V>, StoreError> {
+        Ok(context.access.get(&self.0, key, at(start)).await?.typed())
+    }
+
+    /// Sets the value of `key` in the window that begins at `start`, which must not be negative.
+    pub fn put<A, B>(
+        &self,
+        context: &mut ProcessorContext<'_, A, B>,
+        key: &K,
+        start: i64,
+        value: &V,
+    ) -> Result<(), StoreError> {
+        context.access.put(&self.0, key, at(start), Some(value))
+    }
+
+    /// Removes the window of `key` that begins at `start`.
+    pub fn delete<A, B>(
+        &self,
+        context: &mut ProcessorContext<'_, A, B>,
+        key: &K,
+        start: i64,
+    ) -> Result<(), StoreError> {
+        context.access.put(&self.0, key, at(start), None)
+    }
+
+    /// The windows of `key` that start from `from` to `to`, both included, oldest first.
+    pub async fn fetch<A, B>(
+        &self,
+        context: &mut ProcessorContext<'_, A, B>,
+        key: &K,
+        from: i64,
+        to: i64,
+    ) -> Result<Vec<(Window, V)>, StoreError> {
+        context.access.fetch(&self.0, key, (from, to)).await.map(windows)
+    }
+
+    /// At most `limit` windows of any key that start from `from` to `to`, both included, in no particular order.
+    pub async fn fetch_all<A, B>(
+        &self,
+        context: &mut ProcessorContext<'_, A, B>,
+        from: i64,
+        to: i64,
+        limit: usize,
+    ) -> Result<Vec<Entry<Windowed<K>, V>>, StoreError> {
+        context.access.fetch_all(&self.0, from, to, limit).await.map(Row::typed)
+    }
+}
+
+impl<K: Data, V: Data> SessionStore<K, V> {
+    /// Sets the value of a session of `key`. Its start must not be negative or after its end.
+    pub fn put<A, B>(
+        &self,
+        context: &mut ProcessorContext<'_, A, B>,
+        key: &K,
+        session: Window,
+        value: &V,
+    ) -> Result<(), StoreError> {
+        context.access.put(&self.0, key, Some(session), Some(value))
+    }
+
+    /// Removes a session of `key`.
+    pub fn delete<A, B>(
+        &self,
+        context: &mut ProcessorContext<'_, A, B>,
+        key: &K,
+        session: Window,
+    ) -> Result<(), StoreError> {
+        context.access.put(&self.0, key, Some(session), None)
+    }
+
+    /// The sessions of `key` that overlap the time from `from` to `to`, both included, in the order of their ends.
+    pub async fn fetch<A, B>(
+        &self,
+        context: &mut ProcessorContext<'_, A, B>,
+        key: &K,
+        from: i64,
+        to: i64,
+    ) -> Result<Vec<(Window, V)>, StoreError> {
+        let mut found = context.access.fetch(&self.0, key, (from, i64::MAX)).await?;
+        found.retain(|(session, _)| session.start <= to);
+        Ok(windows(found))
+    }
+
+    /// At most `limit` sessions of any key that end from `from` to `to`, both included, in no particular order.
+    pub async fn fetch_all<A, B>(
+        &self,
+        context: &mut ProcessorContext<'_, A, B>,
+        from: i64,
+        to: i64,
+        limit: usize,
+    ) -> Result<Vec<Entry<Windowed<K>, V>>, StoreError> {
+        context.access.fetch_all(&self.0, from, to, limit).await.map(Row::typed)
+    }
+}
+
+impl<K: Data, V: Data> GlobalTable<K, V> {
+    /// The value of `key`, in a processor. A global table need not be connected to it.
+    pub async fn get<A, B>(
+        &self,
+        context: &mut ProcessorContext<'_, A, B>,
+        key: &K,
+    ) -> Result<Option<V>, StoreError> {
+        Ok(context.access.get(&self.0, key, None).await?.typed())
+    }
+}

@@ -1,0 +1,177 @@
+//! The record cache of one store: the last update of each key since the last flush.
+//!
+//! Entries are only ever removed all together, so one buffer holds their bytes and an update allocates nothing.
+
+use milena_batch::Header;
+use siphasher::sip::SipHasher13;
+
+use crate::fields::{Fields, put_headers};
+
+const BUCKETS_MIN: usize = 16;
+
+/// The key, the value and the headers follow each other in the buffer.
+struct Item {
+    at: usize,
+    key: usize,
+    /// 0 for a delete: a value has at least its timestamp.
+    value: usize,
+    headers: usize,
+    /// The bytes at `at` that are reserved.
+    room: usize,
+    timestamp: i64,
+    /// The number of the last update.
+    update: u64,
+}
+
+/// A place in the hash table. `item` counts from 1, so that 0 is free.
+#[derive(Clone, Copy, Default)]
+struct Bucket {
+    hash: u32,
+    item: u32,
+}
+
+/// An update that waits for the flush.
+pub(super) struct Update<'a> {
+    pub key: &'a [u8],
+    pub value: Option<&'a [u8]>,
+    pub timestamp: i64,
+    headers: &'a [u8],
+}
+
+impl Update<'_> {
+    pub fn headers(&self) -> Vec<Header> {
+        Fields(self.headers).headers().unwrap_or_default()
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Cache {
+    seed: u64,
+    buffer: Vec<u8>,
+    items: Vec<Item>,
+    /// Open addressing; the length is 0 or a power of two, and at most half is used.
+    buckets: Vec<Bucket>,
+    updates: u64,
+    /// The item that was used last. An aggregation writes the key that it has just read.
+    last: usize,
+    /// During a flush: the items that are left, the next one last.
+    flushing: Option<Vec<u32>>,
+    scratch: Vec<u8>,
+}
+
+impl Cache {
+    pub fn new(seed: u64) -> Cache {
+        Cache { seed, ..Cache::default() }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.items.is_empty()
+    }
+
+    /// The memory that it holds.
+    pub fn bytes(&self) -> usize {
+        self.buffer.capacity()
+            + self.items.capacity() * size_of::<Item>()
+            + self.buckets.capacity() * size_of::<Bucket>()
+    }
+
+    fn update(&self, index: usize) -> Option<Update<'_>> {
+        let item = self.items.get(index)?;
+        let (key, rest) = self.buffer[item.at..].split_at(item.key);
+        let (value, rest) = rest.split_at(item.value);
+        let value = Some(value).filter(|value| !value.is_empty());
+        Some(Update { key, value, timestamp: item.timestamp, headers: &rest[..item.headers] })
+    }
+
+    fn has_key(&self, index: usize, key: &[u8]) -> bool {
+        self.items.get(index).is_some_and(|item| self.buffer[item.at..item.at + item.key] == *key)
+    }
+
+    /// The item of `key`, or else its hash.
+    fn find(&self, key: &[u8]) -> Result<usize, u32> {
+        if self.has_key(self.last, key) {
+            return Ok(self.last);
+        }
+        let hash = SipHasher13::new_with_keys(self.seed, !self.seed).hash(key) as u32;
+        let mask = self.buckets.len().wrapping_sub(1);
+        let mut at = hash as usize & mask;
+        while let Some(bucket) = self.buckets.get(at).filter(|bucket| bucket.item != 0) {
+            if bucket.hash == hash && self.has_key(bucket.item as usize - 1, key) {
+                return Ok(bucket.item as usize - 1);
+            }
+            at = (at + 1) & mask;
+        }
+        Err(hash)
+    }
+
+    fn link(&mut self, bucket: Bucket) {
+        let mask = self.buckets.len() - 1;
+        let mut at = bucket.hash as usize & mask;
+        while self.buckets[at].item != 0 {
+            at = (at + 1) & mask;
+        }
+        self.buckets[at] = bucket;
+    }
+
+    fn add(&mut self, hash: u32) -> usize {
+        if self.items.len() * 2 >= self.buckets.len() {
+            let larger = vec![Bucket::default(); (self.buckets.len() * 2).max(BUCKETS_MIN)];
+            let old = std::mem::replace(&mut self.buckets, larger);
+            old.into_iter().filter(|bucket| bucket.item != 0).for_each(|bucket| self.link(bucket));
+        }
+        self.items.push(Item { at: 0, key: 0, value: 0, headers: 0, room: 0, timestamp: 0, update: 0 });
+        self.link(Bucket { hash, item: self.items.len() as u32 });
+        self.items.len() - 1
+    }
+
+    pub fn get(&mut self, key: &[u8]) -> Option<Update<'_>> {
+        self.last = self.find(key).ok()?;
+        self.update(self.last)
+    }
+
+    pub fn put(&mut self, key: &[u8], value: Option<&[u8]>, timestamp: i64, headers: &[Header]) {
+        self.scratch.clear();
+        if !headers.is_empty() {
+            put_headers(&mut self.scratch, headers);
+        }
+        let index = self.find(key).unwrap_or_else(|hash| self.add(hash));
+        let (item, value) = (&mut self.items[index], value.unwrap_or_default());
+        let needed = key.len() + value.len() + self.scratch.len();
+        if needed > item.room {
+            // an aggregate that grows must not leave a copy behind at each update
+            (item.at, item.room) = (self.buffer.len(), needed.max(item.room * 2));
+            self.buffer.extend_from_slice(key);
+            self.buffer.resize(item.at + item.room, 0);
+        }
+        let (to_value, to_headers) =
+            self.buffer[item.at + key.len()..item.at + needed].split_at_mut(value.len());
+        to_value.copy_from_slice(value);
+        to_headers.copy_from_slice(&self.scratch);
+        self.updates += 1;
+        (item.key, item.value, item.headers) = (key.len(), value.len(), self.scratch.len());
+        (item.timestamp, item.update) = (timestamp, self.updates);
+        self.last = index;
+    }
+
+    /// The next update to flush, as a number for `flushed`. After the last one, the cache is empty.
+    ///
+    /// Updates leave in the order in which they were made, so that the update that closed a window does not overtake the
+    /// last update of that window. They stay readable until all have left.
+    pub fn next_to_flush(&mut self) -> Option<usize> {
+        let items = &self.items;
+        let order = self.flushing.get_or_insert_with(|| {
+            let mut order = Vec::from_iter(0..items.len() as u32);
+            order.sort_unstable_by_key(|index| std::cmp::Reverse(items[*index as usize].update));
+            order
+        });
+        let next = order.pop();
+        if next.is_none() {
+            *self = Cache::new(self.seed);
+        }
+        next.map(|index| index as usize)
+    }
+
+    pub fn flushed(&self, index: usize) -> Option<Update<'_>> {
+        self.update(index)
+    }
+}

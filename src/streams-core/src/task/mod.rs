@@ -1,0 +1,366 @@
+//! A task: the operators of one subtopology at work on one partition. It does no I/O and reads no clock; its futures
+//! wait only for its stores.
+
+mod context;
+mod policy;
+mod progress;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::BytesMut;
+use milena_batch::Record;
+
+pub use context::Output;
+pub(crate) use context::{Context, Step};
+pub(crate) use policy::Skip;
+pub use policy::{Counters, ErrorPolicy, OnError};
+pub use progress::Progress;
+
+use crate::data::Message;
+use crate::error::{ErrorKind, Fault, TaskError};
+use crate::operator::Operator;
+use crate::processor::{AnyProcessor, Clock, Timer, Timers};
+use crate::store::{MemoryStore, State, Store, StoreSpec};
+use crate::topology::{Plan, Topology};
+
+/// The settings of a task, and where it starts.
+#[derive(Clone, Debug)]
+pub struct TaskOptions {
+    /// What happens to records that fail.
+    pub on_error: ErrorPolicy,
+    /// The memory for updates of tables that wait for the next flush, where later updates of the same key replace them.
+    /// With 0, the default, every update is passed on at once.
+    pub cache_bytes: usize,
+    /// Makes the hash table of the cache unpredictable. It changes no output.
+    pub hash_seed: u64,
+    /// What was committed with the offsets.
+    pub progress: Progress,
+    /// The time in milliseconds since 1970 from which wall-clock punctuations count.
+    pub wall_clock: i64,
+    /// When outputs of this size wait, the task pauses: see [`Task::is_busy`]. By default it never does.
+    pub output_bytes: usize,
+}
+
+impl Default for TaskOptions {
+    fn default() -> TaskOptions {
+        TaskOptions {
+            on_error: ErrorPolicy::default(),
+            cache_bytes: 0,
+            hash_seed: 0,
+            progress: Progress::default(),
+            wall_clock: 0,
+            output_bytes: usize::MAX,
+        }
+    }
+}
+
+/// A record that is parsed and waits for [`Task::process`].
+pub struct Input {
+    source: usize,
+    record: Record,
+    parsed: Result<Message, Fault>,
+}
+
+impl Input {
+    /// The timestamp that the topology gives it; that of the record if it does not parse.
+    pub fn timestamp(&self) -> i64 {
+        self.parsed.as_ref().map_or(self.record.timestamp.get(), |message| message.timestamp)
+    }
+
+    /// Its offset.
+    pub fn offset(&self) -> i64 {
+        self.record.offset.get()
+    }
+}
+
+/// The operators of one subtopology at work on one partition.
+///
+/// A future of a task must run to its end. After an error, or after a future was dropped, the task and the changes of
+/// its stores since the last commit must be discarded.
+pub struct Task {
+    plan: Arc<Plan>,
+    pub(crate) context: Context,
+    processors: BTreeMap<usize, Box<dyn AnyProcessor>>,
+    /// The stores that can have a cache, upstream first, with the node that passes their updates on.
+    cached: Vec<(usize, usize)>,
+    options: TaskOptions,
+    /// The clock whose punctuations are due when the stack is empty.
+    punctuating: Option<Clock>,
+    flushing: bool,
+    busy: bool,
+}
+
+impl Task {
+    /// Creates the task of a partition. `open` gives it each store of the subtopology, restored, and then each global
+    /// store.
+    ///
+    /// # Panics
+    ///
+    /// If the topology has no such subtopology.
+    pub fn new(
+        topology: &Topology,
+        subtopology: usize,
+        partition: i32,
+        open: &mut dyn FnMut(&StoreSpec) -> Box<dyn Store>,
+        options: TaskOptions,
+    ) -> Task {
+        let plan = topology.0.clone();
+        let part = &plan.subtopologies[subtopology];
+        let unused = |spec: &Arc<StoreSpec>| State::new(spec.clone(), Box::new(MemoryStore::default()));
+        let (mut stores, mut cached) = (Vec::from_iter(plan.stores.iter().map(unused)), Vec::new());
+        for spec in part.stores.iter().chain(&plan.global_stores) {
+            if let Some(at) = plan.stores.iter().position(|other| other.used && other.name == spec.name) {
+                stores[at].raw = open(spec);
+                options.progress.apply(&mut stores[at]);
+                cached.extend(spec.cached_for.map(|node| (node, at)));
+            }
+        }
+        cached.sort_unstable();
+        let mut context = Context {
+            plan: plan.clone(),
+            subtopology,
+            partition,
+            stores,
+            buffers: BTreeMap::new(),
+            timers: Timers::default(),
+            stream_time: options.progress.stream_time,
+            wall_clock: options.wall_clock,
+            current: None,
+            node: 0,
+            stack: Vec::new(),
+            emitted: Vec::new(),
+            outputs: Vec::new(),
+            output_bytes: 0,
+            counters: Counters::default(),
+            last_warning: None,
+            scratch: Vec::new(),
+            arena: BytesMut::new(),
+        };
+        let mut processors = BTreeMap::new();
+        for &node in &part.nodes {
+            if let Operator::Processor(create) = &plan.nodes[node].operator {
+                context.node = node;
+                processors.insert(node, create(&mut context));
+            }
+        }
+        let limit = options.cache_bytes;
+        let mut task = Task {
+            plan,
+            context,
+            processors,
+            cached,
+            options,
+            punctuating: None,
+            flushing: false,
+            busy: false,
+        };
+        task.set_cache_limit(limit);
+        task
+    }
+
+    /// Parses a record of the source at this position in [`Subtopology::sources`](crate::Subtopology::sources), and
+    /// extracts its timestamp. Errors are handled when it is processed.
+    ///
+    /// # Panics
+    ///
+    /// If the subtopology has no such source.
+    pub fn parse(&self, source: usize, record: Record) -> Input {
+        let parsed = match &self.plan.nodes[self.source_node(source)].operator {
+            Operator::Source(operator) => operator.parse(&record),
+            _ => unreachable!("the sources of a subtopology are source nodes"),
+        };
+        Input { source, record, parsed }
+    }
+
+    fn source_node(&self, source: usize) -> usize {
+        self.plan.subtopologies[self.context.subtopology].sources[source].node
+    }
+
+    /// Processes a record, then runs the punctuations of stream time that are due, and flushes the cache if it is over its
+    /// limit. `wall_clock` is in milliseconds since 1970.
+    pub async fn process(&mut self, input: Input, wall_clock: i64) -> Result<(), TaskError> {
+        let node = self.source_node(input.source);
+        let context = &mut self.context;
+        (context.node, context.wall_clock) = (node, wall_clock);
+        context.current = Some((input.source, input.record));
+        context.counters.processed += 1;
+        match input.parsed {
+            Ok(message) if message.timestamp < 0 => context.skip(Skip::InvalidTimestamp(message.timestamp)),
+            Ok(message) => {
+                context.stream_time = context.stream_time.max(message.timestamp);
+                context.emit(message);
+                context.forward(node);
+                self.punctuating = Some(Clock::StreamTime);
+            }
+            Err(fault) => self.handle(fault)?,
+        }
+        self.resume().await
+    }
+
+    /// Runs the wall-clock punctuations that are due at this time.
+    pub async fn punctuate(&mut self, wall_clock: i64) -> Result<(), TaskError> {
+        self.context.wall_clock = wall_clock;
+        self.punctuating = Some(Clock::WallClock);
+        self.resume().await
+    }
+
+    /// When the next wall-clock punctuation is due.
+    pub fn next_punctuation(&self) -> Option<i64> {
+        self.context.timers.next(Clock::WallClock)
+    }
+
+    /// Writes the updates in the cache to the stores, and passes them on. It must precede each commit.
+    pub async fn flush(&mut self) -> Result<(), TaskError> {
+        self.flushing = true;
+        self.resume().await
+    }
+
+    /// Whether the last call stopped at [`TaskOptions::output_bytes`]. Then only `drain` and `resume` may follow, and no
+    /// commit, until this is false.
+    pub fn is_busy(&self) -> bool {
+        self.busy
+    }
+
+    /// Continues the work of a busy task.
+    pub async fn resume(&mut self) -> Result<(), TaskError> {
+        loop {
+            self.busy = self.context.output_bytes > self.options.output_bytes;
+            if self.busy {
+                return Ok(());
+            }
+            let result = if let Some(Step { node, message, resumed }) = self.context.stack.pop() {
+                self.context.node = node;
+                match &self.plan.nodes[node].operator {
+                    Operator::Processor(_) => self.call_processor(Ok(message)).await,
+                    operator if resumed => operator.resume(&mut self.context, message).await,
+                    operator => operator.process(&mut self.context, message).await,
+                }
+            } else if let Some((timer, time)) = self.due_timer() {
+                self.call_processor(Err((timer, time))).await
+            } else if let Some(store) = self.store_to_flush() {
+                let update = self.context.stores[store].flush_next().await;
+                update.map(|message| self.context.emitted.extend(message))
+            } else {
+                return Ok(());
+            };
+            if let Err(fault) = result {
+                self.handle(fault)?;
+            }
+            self.context.forward(self.context.node);
+        }
+    }
+
+    /// Gives the processor of the current node a record, or else a punctuation.
+    async fn call_processor(&mut self, call: Result<Message, (Timer, i64)>) -> Result<(), Fault> {
+        let Some(processor) = self.processors.get_mut(&self.context.node) else { return Ok(()) };
+        match call {
+            Ok(message) => processor.process(&mut self.context, message).await,
+            Err((timer, time)) => processor.punctuate(&mut self.context, timer, time).await,
+        }
+    }
+
+    /// It is called when the stack is empty, so the current record is done.
+    fn due_timer(&mut self) -> Option<(Timer, i64)> {
+        let context = &mut self.context;
+        context.current = None;
+        let clock = self.punctuating.take()?;
+        let time = if clock == Clock::StreamTime { context.stream_time } else { context.wall_clock };
+        let (timer, node) = context.timers.take_due(clock, time)?;
+        (context.node, self.punctuating) = (node, Some(clock));
+        Some((timer, time))
+    }
+
+    fn store_to_flush(&mut self) -> Option<usize> {
+        if !self.flushing && self.cache_bytes() <= self.options.cache_bytes {
+            return None;
+        }
+        let next = self.cached.iter().find(|(_, store)| self.context.stores[*store].is_dirty());
+        self.flushing = next.is_some();
+        let &(node, store) = next?;
+        self.context.node = node;
+        Some(store)
+    }
+
+    #[cold]
+    fn handle(&mut self, fault: Fault) -> Result<(), TaskError> {
+        let context = &mut self.context;
+        let operator = self.plan.nodes[context.node].name.clone();
+        let error =
+            TaskError { kind: fault.kind, message: fault.message.into(), operator, origin: context.origin() };
+        match error.kind {
+            ErrorKind::Deserialization => context.counters.deserialization_errors += 1,
+            ErrorKind::Processing => context.counters.processing_errors += 1,
+            ErrorKind::Serialization => context.counters.serialization_errors += 1,
+            ErrorKind::Store => {}
+        }
+        match self.options.on_error.action(error.kind) {
+            OnError::Fail => return Err(error),
+            OnError::Continue => context.warn(format!("{error}; the record is skipped")),
+            OnError::DeadLetter(topic) => {
+                let (key, value, timestamp, mut headers) = match context.current.clone() {
+                    Some((_, record)) => (record.key, record.value, record.timestamp.get(), record.headers),
+                    None => match context.stores.iter().find_map(State::flushing) {
+                        Some(update) => (Some(update.key), update.value, context.stream_time, Vec::new()),
+                        None => (None, None, context.wall_clock, Vec::new()),
+                    },
+                };
+                headers.extend(error.headers());
+                let (topic, timestamp) =
+                    (topic.clone(), if timestamp < 0 { context.wall_clock } else { timestamp });
+                context.warn(format!("{error}; the record is sent to {topic}"));
+                context.counters.dead_letters += 1;
+                context.output(Output {
+                    topic,
+                    key,
+                    value,
+                    timestamp,
+                    headers,
+                    partition: None,
+                    partition_key: None,
+                });
+            }
+        }
+        Ok(())
+    }
+
+    /// Takes the records for sink, repartition and dead-letter topics, in order.
+    pub fn drain(&mut self) -> std::vec::Drain<'_, Output> {
+        self.context.output_bytes = 0;
+        self.context.outputs.drain(..)
+    }
+
+    /// Changes [`TaskOptions::cache_bytes`]. A lower limit holds after the next call of `process` or `flush`.
+    pub fn set_cache_limit(&mut self, bytes: usize) {
+        self.options.cache_bytes = bytes;
+        if bytes > 0 && !self.busy {
+            let (stores, seed) = (&mut self.context.stores, self.options.hash_seed);
+            self.cached.iter().for_each(|(_, store)| stores[*store].enable_cache(seed));
+        }
+    }
+
+    /// The memory that the cache holds.
+    pub fn cache_bytes(&self) -> usize {
+        self.cached.iter().map(|(_, store)| self.context.stores[*store].cache_bytes()).sum()
+    }
+
+    /// The latest timestamp of any record that was processed; -1 if there was none.
+    pub fn stream_time(&self) -> i64 {
+        self.context.stream_time
+    }
+
+    /// What a commit must store with the offsets.
+    pub fn progress(&self) -> Progress {
+        Progress::of(self.context.stream_time, &self.context.stores)
+    }
+
+    /// What the task has done.
+    pub fn counters(&self) -> &Counters {
+        &self.context.counters
+    }
+
+    /// The last warning that it logged about a record that it skipped.
+    pub fn last_warning(&self) -> Option<&str> {
+        self.context.last_warning.as_deref()
+    }
+}
