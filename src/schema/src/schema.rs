@@ -213,6 +213,14 @@ impl Schema {
         }
     }
 
+    /// The Protobuf message that the indexes at the start of `payload` name. They are removed from it.
+    pub fn message(&self, payload: &mut &[u8]) -> Result<prost_reflect::MessageDescriptor, Error> {
+        match &self.model {
+            Model::Protobuf(protobuf) => protobuf.message(payload),
+            _ => refuse!("the schema type is {}, not PROTOBUF", self.format()),
+        }
+    }
+
     /// Checks a JSON text against this JSON Schema, and names the first place that violates it.
     ///
     /// Not checked: `format`, `unevaluatedProperties`, `unevaluatedItems`, dynamic references, and patterns with

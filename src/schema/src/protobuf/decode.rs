@@ -25,7 +25,7 @@ impl Protobuf {
     }
 
     /// Reads the indexes that lead to the record's message. An empty list stands for the first message.
-    fn message(&self, payload: &mut &[u8]) -> Result<MessageDescriptor> {
+    pub fn message(&self, payload: &mut &[u8]) -> Result<MessageDescriptor> {
         let mut number = || match decode_varint(payload) {
             Ok(zigzag) if zigzag % 2 == 0 => usize::try_from(zigzag / 2).map_err(Error::new),
             _ => refuse!("the record does not start with message indexes"),
