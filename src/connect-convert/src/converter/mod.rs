@@ -5,7 +5,9 @@ mod json;
 mod simple;
 
 use bytes::Bytes;
+pub use header::decode as guess_type;
 use json::JsonConverter;
+pub use json::REPLACE_NULL;
 use milena_connect_api::{Config, Data, Error, Key, Problem, Result, Type};
 use milena_runtime::Runtime;
 use simple::SimpleConverter;

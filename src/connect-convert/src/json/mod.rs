@@ -6,8 +6,10 @@ mod read;
 mod tokens;
 mod write;
 
+use std::sync::Arc;
+
 pub use document::Json;
-use milena_connect_api::{Data, Result, Value};
+use milena_connect_api::{Result, Schema, Value};
 pub use parse::Parser;
 pub use read::Reader;
 pub use write::{Plan, Style, schemaless as write_schemaless};
@@ -23,13 +25,13 @@ pub struct PlainJson {
 impl PlainJson {
     /// Appends one line of JSON without a line break. Decimals are numbers, and null stays null.
     /// Fails with `Error::Data` if the value does not fit its schema.
-    pub fn write(&mut self, data: &Data, out: &mut Vec<u8>) -> Result<()> {
+    pub fn write(&mut self, schema: Option<&Arc<Schema>>, value: &Value, out: &mut Vec<u8>) -> Result<()> {
         let style = Style { numeric_decimals: true, null_as_default: false };
-        match &data.schema {
-            Some(schema) if data.value != Value::Null => {
-                self.plans.get(schema, || Ok(Plan::new(schema, style)))?.write(&data.value, out)
+        match schema {
+            Some(schema) if *value != Value::Null => {
+                self.plans.get(schema, || Ok(Plan::new(schema, style)))?.write(value, out)
             }
-            _ => write::schemaless(&data.value, out),
+            _ => write::schemaless(value, out),
         }
     }
 

@@ -1,10 +1,15 @@
 //! A connector's chain of transforms, each with an optional predicate.
 
+mod debezium;
+mod fields;
+mod metadata;
 mod predicate;
+mod shape;
+mod values;
 
 use std::collections::BTreeSet;
 
-use milena_connect_api::{Config, Error, Key, KeyType, Origin, Problem, Record, Result};
+use milena_connect_api::{Config, Data, Error, Key, KeyType, Origin, Problem, Record, Result};
 use predicate::Predicate;
 
 use crate::catalogue::{Class, Invalid, Role, checked, is_named};
@@ -16,18 +21,29 @@ const NEGATE: Key =
     Key::optional("negate", KeyType::Boolean, "Whether the predicate is negated.").or("false");
 const PREDICATE: Key = Key::optional("predicate", KeyType::String, "The predicate that selects the records.");
 
-trait Transform: Send {
-    /// Changes `record`, and returns whether it is kept. After an error the record is unusable.
-    fn apply(&mut self, record: &mut Record, origin: Option<&Origin>) -> Result<bool>;
+/// Changes a record, and returns whether it is kept. After an error the record is unusable.
+type Transform = Box<dyn FnMut(&mut Record, Option<&Origin>) -> Result<bool> + Send>;
+type Built = std::result::Result<Transform, Invalid>;
+
+fn on_record(apply: impl FnMut(&mut Record, Option<&Origin>) -> Result<bool> + Send + 'static) -> Built {
+    Ok(Box::new(apply))
 }
 
-type Built = std::result::Result<Box<dyn Transform>, Invalid>;
+fn on_data(side: Side, mut apply: impl FnMut(&mut Data) -> Result<()> + Send + 'static) -> Built {
+    on_record(move |record, _| apply(side.of(record)).map(|()| true))
+}
 
 /// The key or the value of a record.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Side {
     Key,
     Value,
+}
+
+impl Side {
+    fn of(self, record: &mut Record) -> &mut Data {
+        if self == Side::Key { &mut record.key } else { &mut record.value }
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -41,7 +57,28 @@ enum Build {
 /// A class name, its keys, and how it is built.
 struct Definition(&'static str, &'static [Key], Build);
 
-const DEFINITIONS: &[Definition] = &[];
+const DEFINITIONS: &[Definition] = &[
+    debezium::router::BY_LOGICAL_TABLE_ROUTER,
+    debezium::unwrap::EXTRACT_NEW_RECORD_STATE,
+    debezium::router::TO_LOGICAL_TOPIC_ROUTER,
+    debezium::outbox::EVENT_ROUTER,
+    values::CAST,
+    metadata::DROP_HEADERS,
+    fields::EXTRACT_FIELD,
+    metadata::FILTER,
+    fields::FLATTEN,
+    metadata::HEADER_FROM,
+    fields::HOIST_FIELD,
+    metadata::INSERT_FIELD,
+    metadata::INSERT_HEADER,
+    values::MASK_FIELD,
+    metadata::REGEX_ROUTER,
+    fields::REPLACE_FIELD,
+    fields::SET_SCHEMA_METADATA,
+    values::TIMESTAMP_CONVERTER,
+    metadata::TIMESTAMP_ROUTER,
+    fields::VALUE_TO_KEY,
+];
 
 fn variants() -> impl Iterator<Item = (String, &'static Definition, Side)> {
     DEFINITIONS.iter().flat_map(|definition| {
@@ -77,7 +114,7 @@ pub struct TransformError {
 struct Stage {
     alias: String,
     class: String,
-    transform: Box<dyn Transform>,
+    transform: Transform,
     /// With the result for which the transform applies.
     condition: Option<(Predicate, bool)>,
 }
@@ -130,7 +167,7 @@ impl Transforms {
             if condition.as_ref().is_some_and(|(predicate, wanted)| predicate.test(&record) != *wanted) {
                 continue;
             }
-            match transform.apply(&mut record, origin) {
+            match transform(&mut record, origin) {
                 Ok(true) => {}
                 Ok(false) => return Ok(None),
                 Err(error) => {
@@ -187,7 +224,7 @@ fn named<T>(
     found.ok_or_else(|| vec![Problem::invalid(&key, wanted, format!("Class {wanted} could not be found."))])
 }
 
-fn transform(config: &Config, prefix: &str) -> Checked<(String, Box<dyn Transform>)> {
+fn transform(config: &Config, prefix: &str) -> Checked<(String, Transform)> {
     let (class, Definition(_, keys, build), side) = named(config, prefix, variants(), |variant| &variant.0)?;
     let own = checked(config, prefix, keys)?;
     let built = match build {

@@ -1,0 +1,86 @@
+//! Turns the JSON in an outbox row into a struct, with a schema that is guessed from it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use milena_connect_api::{Data, Field, Result, Schema, Type};
+
+use crate::json::{Json, Reader};
+use crate::model::{Budget, optional, refuse};
+
+#[derive(Clone, Copy)]
+pub struct Expansion {
+    /// Otherwise such fields are left out, since their type is unknown.
+    pub keeps_nulls: bool,
+    pub keeps_empty_arrays: bool,
+}
+
+impl Expansion {
+    /// `None` if `text` is not an object or array that has a schema.
+    pub fn expand(self, name: &str, text: &str) -> Option<Data> {
+        let json = Json::parse(text).ok().filter(|_| text.starts_with(['{', '[']))?;
+        let schema = self.schema(Some(name), &json, &mut Budget::default()).ok()??;
+        Some(Data::new(&schema, Reader::new(false).read(Some(&schema), &json).ok()?))
+    }
+
+    fn schema(self, name: Option<&str>, json: &Json, budget: &mut Budget) -> Result<Option<Arc<Schema>>> {
+        let kind = match json {
+            Json::Null if self.keeps_nulls => Type::Bytes,
+            Json::Null => return Ok(None),
+            Json::Boolean(_) => Type::Boolean,
+            Json::String(_) => Type::String,
+            Json::Number(digits) if digits.parse::<i32>().is_ok() => Type::Int32,
+            Json::Number(digits) if digits.parse::<i64>().is_ok() => Type::Int64,
+            Json::Number(digits) if digits.contains(['.', 'e', 'E']) => Type::Float64,
+            Json::Number(_) => refuse!("an integer does not fit into int64"),
+            Json::Array(items) if items.is_empty() && self.keeps_empty_arrays => {
+                Type::Array(optional(Type::String))
+            }
+            Json::Array(items) if items.is_empty() => return Ok(None),
+            Json::Array(items) => Type::Array(self.item_schema(name, items, budget)?),
+            Json::Object(members) => {
+                let mut fields = Vec::new();
+                for (key, value) in members {
+                    let path = name.map_or_else(|| key.to_string(), |name| format!("{name}.{key}"));
+                    budget.spend(path.len())?;
+                    fields.extend(
+                        self.schema(Some(&path), value, budget)?.map(|schema| Field::new(&**key, schema)),
+                    );
+                }
+                let schema = Schema { name: name.map(str::to_owned), ..Schema::new(Type::Struct(fields)) };
+                return Ok(Some(Arc::new(schema.or_null())));
+            }
+        };
+        Ok(Some(optional(kind)))
+    }
+
+    /// Objects get the fields of all of them. Other items get the type of the first, which all must fit.
+    fn item_schema(self, name: Option<&str>, items: &[Json], budget: &mut Budget) -> Result<Arc<Schema>> {
+        let mut present = items.iter().filter(|item| **item != Json::Null);
+        let first = present.next().unwrap_or(&Json::Null);
+        let is_object = matches!(first, Json::Object(_));
+        let Some(schema) = self.schema(name.filter(|_| is_object), first, budget)? else {
+            refuse!("the items of an array have no type");
+        };
+        if !is_object {
+            return Ok(schema);
+        }
+        let (mut fields, mut are_equal) = (schema.fields().to_vec(), true);
+        let mut positions: BTreeMap<_, _> = fields.iter().map(|field| field.name.clone()).zip(0..).collect();
+        for item in present {
+            let Some(other) = self.schema(name, item, budget)?.filter(|other| *other != schema) else {
+                continue;
+            };
+            are_equal = false;
+            for field in other.fields() {
+                let position = *positions.entry(field.name.clone()).or_insert(fields.len());
+                match fields.get_mut(position) {
+                    Some(known) if known.schema.kind == Type::Bytes => *known = field.clone(),
+                    Some(_) => {}
+                    None => fields.push(field.clone()),
+                }
+            }
+        }
+        Ok(Arc::new(Schema { kind: Type::Struct(fields), optional: are_equal, ..Schema::clone(&schema) }))
+    }
+}

@@ -1,0 +1,265 @@
+//! The transforms that read or change a record's topic, headers and position.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use milena_connect_api::{
+    Config, Data, Field, Header, Key, KeyType, Origin, Record, Result, Schema, Type, Value,
+};
+
+use super::shape::{
+    FIELDS, Projection, Shape, copy_of, entry, is_key, non_empty_list, position, text, with_fields,
+};
+use super::{Build, Built, Definition, Side, on_record};
+use crate::cache::SchemaCache;
+use crate::catalogue::Invalid;
+use crate::converter::{REPLACE_NULL, guess_type};
+use crate::java::{DatePattern, Pattern, Replacement};
+use crate::model::{Logical, or_default, refuse};
+
+const HEADERS: Key = Key::required("headers", KeyType::List, "The names of the headers.");
+/// A router remembers this many topics.
+const ROUTES_MAX: usize = 10_000;
+
+pub const FILTER: Definition = Definition(
+    "org.apache.kafka.connect.transforms.Filter",
+    &[],
+    Build::Record(|_| on_record(|_, _| Ok(false))),
+);
+
+pub const DROP_HEADERS: Definition =
+    Definition("org.apache.kafka.connect.transforms.DropHeaders", &[HEADERS], Build::Record(drop_headers));
+
+fn drop_headers(config: &Config) -> Built {
+    let names = non_empty_list(config, "headers")?;
+    on_record(move |record, _| {
+        record.headers.retain(|header| !names.contains(&header.name));
+        Ok(true)
+    })
+}
+
+pub const INSERT_HEADER: Definition = Definition(
+    "org.apache.kafka.connect.transforms.InsertHeader",
+    &[
+        Key::required("header", KeyType::String, "The name of the header."),
+        Key::required("value.literal", KeyType::String, "Its value."),
+    ],
+    Build::Record(insert_header),
+);
+
+fn insert_header(config: &Config) -> Built {
+    let header = Header {
+        name: text(config, "header"),
+        value: guess_type(Some(text(config, "value.literal").into())),
+    };
+    on_record(move |record, _| {
+        record.headers.push(header.clone());
+        Ok(true)
+    })
+}
+
+pub const HEADER_FROM: Definition = Definition(
+    "org.apache.kafka.connect.transforms.HeaderFrom",
+    &[
+        FIELDS,
+        HEADERS,
+        Key::required("operation", KeyType::String, "Whether the fields are removed.")
+            .one_of(&["move", "copy"]),
+        REPLACE_NULL,
+    ],
+    Build::Sided(header_from),
+);
+
+fn header_from(config: &Config, side: Side) -> Built {
+    let (fields, names) = (non_empty_list(config, "fields")?, non_empty_list(config, "headers")?);
+    if fields.len() != names.len() {
+        return Err(Invalid::new("headers", "It must have the same number of elements as 'fields'"));
+    }
+    let (moves, fills) =
+        (text(config, "operation").eq_ignore_ascii_case("move"), config.flag(REPLACE_NULL.name));
+    let mut projections = SchemaCache::default();
+    on_record(move |record, _| {
+        let shape = Shape::of(side.of(record), fills && moves)?;
+        let value = |field: &str| match &shape {
+            Shape::Map(entries) => Ok(Data::schemaless(copy_of(entries, field))),
+            Shape::Struct(schema, values) => position(schema, field).map(|position| {
+                let (schema, value) = (&schema.fields()[position].schema, &values[position]);
+                Data::new(schema, if fills { or_default(schema, value) } else { value }.clone())
+            }),
+        };
+        let headers = fields
+            .iter()
+            .zip(&names)
+            .map(|(field, name)| Ok(Header { name: name.clone(), value: value(field)? }));
+        let headers = headers.collect::<Result<Vec<_>>>()?;
+        match shape {
+            _ if !moves => {}
+            Shape::Map(entries) => entries.retain(|(key, _)| !fields.iter().any(|field| is_key(key, field))),
+            Shape::Struct(schema, values) => {
+                let kept = |field: &Field| (!fields.contains(&field.name)).then(|| field.name.clone());
+                projections.get(schema, || Projection::new(schema, kept))?.apply(schema, values);
+            }
+        }
+        record.headers.extend(headers);
+        Ok(true)
+    })
+}
+
+pub const INSERT_FIELD: Definition = Definition(
+    "org.apache.kafka.connect.transforms.InsertField",
+    &[
+        Key::optional(
+            "topic.field",
+            KeyType::String,
+            "The field for the topic. A final ! makes a field required.",
+        ),
+        Key::optional("partition.field", KeyType::String, "The field for the partition."),
+        Key::optional("offset.field", KeyType::String, "The field for the offset; only for sinks."),
+        Key::optional("timestamp.field", KeyType::String, "The field for the record's timestamp."),
+        Key::optional("static.field", KeyType::String, "The field for static.value."),
+        Key::optional("static.value", KeyType::String, "A fixed string."),
+        REPLACE_NULL,
+    ],
+    Build::Sided(insert_field),
+);
+
+enum Inserted {
+    Topic,
+    Partition,
+    Offset,
+    Timestamp,
+    Static(String),
+}
+
+impl Inserted {
+    fn value(&self, record: &Record, origin: Option<&Origin>) -> Result<Value> {
+        Ok(match (self, origin) {
+            (Inserted::Topic, _) => Value::String(record.topic.to_string()),
+            (Inserted::Partition, _) => record.partition.map_or(Value::Null, Value::Int32),
+            (Inserted::Offset, Some(origin)) => Value::Int64(origin.offset),
+            (Inserted::Offset, None) => refuse!("only the records of a sink have an offset"),
+            (Inserted::Timestamp, _) => record.timestamp.map_or(Value::Null, Value::Int64),
+            (Inserted::Static(text), _) => Value::String(text.clone()),
+        })
+    }
+}
+
+fn insert_field(config: &Config, side: Side) -> Built {
+    let all = [
+        ("topic.field", Inserted::Topic, Schema::new(Type::String)),
+        ("partition.field", Inserted::Partition, Schema::new(Type::Int32)),
+        ("offset.field", Inserted::Offset, Schema::new(Type::Int64)),
+        ("timestamp.field", Inserted::Timestamp, Logical::Timestamp.schema()),
+        ("static.field", Inserted::Static(text(config, "static.value")), Schema::new(Type::String)),
+    ];
+    let configured = all.into_iter().filter_map(|(key, inserted, schema)| {
+        let spec = config.get(key)?;
+        let schema = Schema { optional: !spec.ends_with('!'), ..schema };
+        Some((Field::new(spec.strip_suffix(['?', '!']).unwrap_or(spec), schema), inserted))
+    });
+    let (fields, inserted): (Vec<_>, Vec<_>) = configured.unzip();
+    if fields.is_empty() {
+        return Err(Invalid::new("static.field", "No field insertion configured"));
+    }
+    if config.get("static.field").is_some() && config.get("static.value").is_none() {
+        return Err(Invalid::new("static.value", "No value specified for `static.field`"));
+    }
+    let (fills, mut schemas) = (config.flag(REPLACE_NULL.name), SchemaCache::default());
+    on_record(move |record, origin| {
+        if side.of(record).value == Value::Null {
+            return Ok(true);
+        }
+        let new =
+            inserted.iter().map(|inserted| inserted.value(record, origin)).collect::<Result<Vec<_>>>()?;
+        match Shape::of(side.of(record), fills)? {
+            Shape::Map(entries) => {
+                for (field, value) in fields.iter().zip(new).filter(|(_, value)| *value != Value::Null) {
+                    *entry(entries, &field.name) = value;
+                }
+            }
+            Shape::Struct(schema, values) => {
+                let longer = || with_fields(schema, [schema.fields(), &fields].concat()).map(Arc::new);
+                *schema = schemas.get(schema, longer)?.clone();
+                values.extend(new);
+            }
+        }
+        Ok(true)
+    })
+}
+
+/// Renames the topics that a pattern matches.
+pub struct Router {
+    pattern: Pattern,
+    replacement: Replacement,
+    known: BTreeMap<Arc<str>, Option<Arc<str>>>,
+}
+
+impl Router {
+    pub fn new(
+        config: &Config,
+        regex: &'static str,
+        replacement: &'static str,
+    ) -> std::result::Result<Router, Invalid> {
+        let pattern = Pattern::new(&text(config, regex)).map_err(|reason| Invalid::new(regex, reason))?;
+        let replacement = pattern
+            .replacement(&text(config, replacement))
+            .map_err(|reason| Invalid::new(replacement, reason))?;
+        Ok(Router { pattern, replacement, known: BTreeMap::new() })
+    }
+
+    pub fn route(&mut self, topic: &Arc<str>) -> Option<Arc<str>> {
+        if let Some(known) = self.known.get(topic) {
+            return known.clone();
+        }
+        let routed = self.pattern.replace(topic, &self.replacement).map(Arc::from);
+        // longer texts come from fields, and are no valid topics
+        if self.known.len() < ROUTES_MAX && topic.len() < 256 {
+            self.known.insert(topic.clone(), routed.clone());
+        }
+        routed
+    }
+}
+
+pub const REGEX_ROUTER: Definition = Definition(
+    "org.apache.kafka.connect.transforms.RegexRouter",
+    &[
+        Key::required("regex", KeyType::String, "A regular expression for the whole name of the topic."),
+        Key::required("replacement", KeyType::String, "The new name, with $1 or ${name} for groups."),
+    ],
+    Build::Record(regex_router),
+);
+
+fn regex_router(config: &Config) -> Built {
+    let mut router = Router::new(config, "regex", "replacement")?;
+    on_record(move |record, _| {
+        if let Some(topic) = router.route(&record.topic) {
+            record.topic = topic;
+        }
+        Ok(true)
+    })
+}
+
+pub const TIMESTAMP_ROUTER: Definition = Definition(
+    "org.apache.kafka.connect.transforms.TimestampRouter",
+    &[
+        Key::optional("topic.format", KeyType::String, "The new name of the topic.")
+            .or("${topic}-${timestamp}"),
+        Key::optional("timestamp.format", KeyType::String, "A pattern as for Java's SimpleDateFormat.")
+            .or("yyyyMMdd"),
+    ],
+    Build::Record(timestamp_router),
+);
+
+fn timestamp_router(config: &Config) -> Built {
+    let format = text(config, "topic.format");
+    let pattern = DatePattern::new(&text(config, "timestamp.format"))
+        .map_err(|reason| Invalid::new("timestamp.format", reason))?;
+    on_record(move |record, _| {
+        let Some(timestamp) = record.timestamp else { refuse!("Timestamp missing on record") };
+        record.topic = format
+            .replace("${topic}", &record.topic)
+            .replace("${timestamp}", &pattern.format(timestamp))
+            .into();
+        Ok(true)
+    })
+}

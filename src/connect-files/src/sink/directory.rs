@@ -1,0 +1,111 @@
+//! Writes each topic partition to its own series of files.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_connect_api::{BoxFuture, Context, Result, Sink, SinkRecord};
+use milena_runtime::{Disk, io};
+
+use super::output::Output;
+use super::render::{Rendered, Renderer};
+use crate::keys::Format;
+use crate::retriable;
+
+/// With more series than this, a task flushes and forgets them all; each then starts a new file.
+const OUTPUTS_MAX: usize = 10_000;
+/// A series writes when this much is waiting.
+const PENDING_BYTES_MAX: usize = 1 << 20;
+
+/// The topic after the transforms, and the topic and partition that were read.
+type Series = (Arc<str>, Arc<str>, i32);
+
+struct DirectorySink {
+    context: Context,
+    disk: Arc<dyn Disk>,
+    renderer: Renderer,
+    roll_bytes: u64,
+    roll_time: Duration,
+    outputs: BTreeMap<Series, Output>,
+}
+
+pub async fn open(context: Context) -> Result<Box<dyn Sink>> {
+    let directory = context.config.get("directory").unwrap_or("");
+    Ok(Box::new(DirectorySink {
+        disk: context.runtime.storage.attach(directory, true).await.map_err(retriable)?,
+        renderer: Renderer::new(&context.config)?,
+        roll_bytes: context.config.parse("roll.bytes")?,
+        roll_time: Duration::from_millis(context.config.parse("roll.ms")?),
+        outputs: BTreeMap::new(),
+        context,
+    }))
+}
+
+impl DirectorySink {
+    async fn write(&mut self, values: Vec<(&SinkRecord, Rendered<'_>)>) -> io::Result<()> {
+        let (now, mut touched) = (self.context.runtime.clock.now(), BTreeSet::new());
+        let extension = match self.renderer.format {
+            Format::Lines => "txt",
+            Format::Csv => "csv",
+            Format::JsonLines => "jsonl",
+        };
+        for (SinkRecord { record, origin }, value) in values {
+            let series = (record.topic.clone(), origin.topic.clone(), origin.partition);
+            let output = self.outputs.entry(series.clone()).or_insert_with(|| {
+                Output::new(
+                    &self.disk,
+                    [&self.context.connector, &origin.topic],
+                    &record.topic,
+                    origin.partition,
+                )
+            });
+            output.check().await?;
+            let wider = self.renderer.wider_columns(&output.columns, &value);
+            let is_old = output.created.is_none_or(|created| created.after(self.roll_time) <= now);
+            if wider.is_some() || is_old || output.length() >= self.roll_bytes {
+                output.roll(extension, now).await?;
+                if let Some(wider) = wider {
+                    output.columns = wider;
+                }
+                self.renderer.start(&output.columns, &mut output.pending);
+            }
+            self.renderer.append(&output.columns, &value, &mut output.pending);
+            if output.pending.len() >= PENDING_BYTES_MAX {
+                output.write().await?;
+            }
+            touched.insert(series);
+        }
+        for series in touched {
+            if let Some(output) = self.outputs.get_mut(&series) {
+                output.write().await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Sink for DirectorySink {
+    fn put<'a>(&'a mut self, records: &'a [SinkRecord]) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            // all values are rendered first, since a refused one must leave the others unwritten
+            let mut values = Vec::with_capacity(records.len());
+            for record in records {
+                values.extend(self.renderer.render(&record.record.value)?.map(|value| (record, value)));
+            }
+            if self.outputs.len() > OUTPUTS_MAX {
+                self.flush().await?;
+                self.outputs.clear();
+            }
+            self.write(values).await.map_err(retriable)
+        })
+    }
+
+    fn flush(&mut self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async {
+            for output in self.outputs.values_mut() {
+                output.flush().await.map_err(retriable)?;
+            }
+            Ok(())
+        })
+    }
+}

@@ -1,0 +1,6 @@
+//! The two sinks.
+
+pub mod directory;
+mod output;
+mod render;
+pub mod stream;

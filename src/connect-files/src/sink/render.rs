@@ -1,0 +1,168 @@
+//! Values as lines, JSON lines and CSV rows.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use milena_connect_api::{Config, Data, Error, Result, Schema, Value};
+use milena_connect_convert::{PlainJson, plain_text};
+
+use crate::keys::{self, COLUMNS_MAX, Format};
+
+/// A value that is known to be writable.
+pub enum Rendered<'a> {
+    Line(Vec<u8>),
+    /// Names and cells.
+    Row(Vec<(Cow<'a, str>, String)>),
+}
+
+pub struct Renderer {
+    pub format: Format,
+    separator: char,
+    fixed_columns: Vec<String>,
+    escapes_formulas: bool,
+    has_mark: bool,
+    json: PlainJson,
+}
+
+/// The columns of one CSV file.
+#[derive(Default)]
+pub struct Columns {
+    names: Vec<String>,
+    positions: BTreeMap<String, usize>,
+}
+
+impl Renderer {
+    pub fn new(config: &Config) -> Result<Renderer> {
+        Ok(Renderer {
+            format: keys::format(config),
+            separator: keys::separator(config)?.unwrap_or(b',').into(),
+            fixed_columns: config.list("csv.columns").into_iter().map(str::to_owned).collect(),
+            escapes_formulas: config.flag("csv.escape.formulas"),
+            has_mark: config.flag("csv.bom"),
+            json: PlainJson::default(),
+        })
+    }
+
+    /// `None` for a tombstone, except in JSON.
+    pub fn render<'a>(&mut self, data: &'a Data) -> Result<Option<Rendered<'a>>> {
+        let mut line = Vec::new();
+        match (self.format, &data.value) {
+            (Format::JsonLines, value) => self.json.write(data.schema.as_ref(), value, &mut line)?,
+            (_, Value::Null) => return Ok(None),
+            (Format::Csv, _) => return self.cells(data).map(|cells| Some(Rendered::Row(cells))),
+            (_, Value::Bytes(bytes)) if data.schema.as_ref().is_none_or(|schema| schema.name.is_none()) => {
+                line.extend_from_slice(bytes);
+            }
+            (_, value) => line = self.text(data.schema.as_ref(), value)?.into_bytes(),
+        }
+        if self.format == Format::Lines && (line.contains(&b'\n') || line.contains(&b'\r')) {
+            return Err(Error::Data("the value has a line break; use the `format` jsonl or csv".into()));
+        }
+        line.push(b'\n');
+        Ok(Some(Rendered::Line(line)))
+    }
+
+    fn text(&mut self, schema: Option<&Arc<Schema>>, value: &Value) -> Result<String> {
+        match value {
+            Value::Null => Ok(String::new()),
+            Value::Array(_) | Value::Map(_) | Value::Struct(_) => {
+                let mut json = Vec::new();
+                self.json.write(schema, value, &mut json)?;
+                Ok(String::from_utf8_lossy(&json).into_owned())
+            }
+            _ => plain_text(schema.map(Arc::as_ref), value),
+        }
+    }
+
+    fn cells<'a>(&mut self, data: &'a Data) -> Result<Vec<(Cow<'a, str>, String)>> {
+        let cells: Vec<_> = match (&data.schema, &data.value) {
+            (Some(schema), Value::Struct(values)) => (schema.fields().iter().zip(values))
+                .map(|(field, value)| {
+                    Ok((field.name.as_str().into(), self.text(Some(&field.schema), value)?))
+                })
+                .collect::<Result<_>>()?,
+            (None, Value::Map(entries)) => (entries.iter())
+                .map(|(key, value)| Ok((self.text(None, key)?.into(), self.text(None, value)?)))
+                .collect::<Result<_>>()?,
+            (schema, value) => vec![("value".into(), self.text(schema.as_ref(), value)?)],
+        };
+        if cells.is_empty() || cells.len() > COLUMNS_MAX {
+            return Err(Error::Data(format!("the value has {} fields, not 1 to {COLUMNS_MAX}", cells.len())));
+        }
+        Ok(cells)
+    }
+
+    /// The columns of a new file, if `value` does not fit those of the current one. The current ones are kept, so
+    /// that records with changing fields do not start a file each.
+    pub fn wider_columns(&self, current: &Columns, value: &Rendered) -> Option<Columns> {
+        let Rendered::Row(cells) = value else { return None };
+        let names = if self.fixed_columns.is_empty() {
+            let mut new = cells
+                .iter()
+                .map(|(name, _)| &**name)
+                .filter(|name| !current.positions.contains_key(*name))
+                .peekable();
+            new.peek()?;
+            let all: Vec<String> =
+                current.names.iter().map(String::as_str).chain(new).map(str::to_owned).collect();
+            if all.len() <= COLUMNS_MAX {
+                all
+            } else {
+                cells.iter().map(|(name, _)| name.to_string()).collect()
+            }
+        } else {
+            current.names.is_empty().then(|| self.fixed_columns.clone())?
+        };
+        Some(Columns { positions: names.iter().cloned().zip(0..).collect(), names })
+    }
+
+    /// Appends the start of a file.
+    pub fn start(&self, columns: &Columns, out: &mut Vec<u8>) {
+        if self.format == Format::Csv {
+            out.extend_from_slice(if self.has_mark { "\u{feff}".as_bytes() } else { b"" });
+            self.row(&columns.names.iter().map(String::as_str).collect::<Vec<_>>(), out);
+        }
+    }
+
+    pub fn append(&self, columns: &Columns, value: &Rendered, out: &mut Vec<u8>) {
+        match value {
+            Rendered::Line(line) => out.extend_from_slice(line),
+            Rendered::Row(cells) => {
+                let mut row = vec![""; columns.names.len()];
+                for (name, cell) in cells {
+                    if let Some(position) = columns.positions.get(&**name) {
+                        row[*position] = cell;
+                    }
+                }
+                self.row(&row, out);
+            }
+        }
+    }
+
+    fn row(&self, cells: &[&str], out: &mut Vec<u8>) {
+        for (index, cell) in cells.iter().enumerate() {
+            if index > 0 {
+                out.push(self.separator as u8);
+            }
+            let guard = if self.escapes_formulas && is_formula(cell) { "'" } else { "" };
+            // the reader may expect another separator than the writer
+            let needs_quotes = cell.contains([self.separator, ',', ';', '\t', '"', '\n', '\r'])
+                || cell.trim().len() < cell.len()
+                || cells == [""];
+            if needs_quotes || !guard.is_empty() {
+                out.extend_from_slice(format!("\"{guard}{}\"", cell.replace('"', "\"\"")).as_bytes());
+            } else {
+                out.extend_from_slice(cell.as_bytes());
+            }
+        }
+        out.push(b'\n');
+    }
+}
+
+/// Whether a spreadsheet might evaluate the cell. A signed number is no formula.
+fn is_formula(cell: &str) -> bool {
+    let is_number = || cell.parse::<f64>().is_ok() && cell.ends_with(|last: char| last.is_ascii_digit());
+    cell.starts_with(['\t', '\r', '\n'])
+        || (cell.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']) && !is_number())
+}

@@ -1,0 +1,257 @@
+//! The source of both connectors. In each pass it reads the files in the order of their names, each up to the
+//! length that it had when its turn came.
+
+mod reader;
+mod table;
+mod text;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_connect_api::{
+    Batch, BoxFuture, Config, Context, Data, Error, Record, Result, Schema, Source, SourceOffset, Type,
+};
+use milena_runtime::io::ErrorKind;
+use milena_runtime::{Disk, EntryKind, Open, Runtime};
+use milena_types::Instant;
+use reader::{Options, Progress, Reader};
+use serde_json::json;
+
+use crate::keys::{self, Format};
+use crate::{attach_parent, hash, retriable};
+
+/// The most files of one task.
+const FILES_MAX: usize = 100_000;
+/// `Source::poll` returns after about this long.
+const POLL_TIME: Duration = Duration::from_secs(1);
+
+enum Selection {
+    One(String),
+    Matching { patterns: Vec<Vec<char>>, task: u64, tasks: u64 },
+}
+
+#[derive(Default)]
+struct Tracked {
+    progress: Progress,
+    /// The last length, and when it was first seen.
+    seen: Option<(u64, Instant)>,
+    /// The length at which a problem was logged.
+    reported: Option<u64>,
+}
+
+struct FileSource {
+    runtime: Runtime,
+    disk: Arc<dyn Disk>,
+    /// What stands before a file's name in offsets and messages.
+    prefix: String,
+    selection: Selection,
+    topic: Arc<str>,
+    options: Options,
+    interval: Duration,
+    settle: Duration,
+    files: BTreeMap<String, Tracked>,
+    /// The rest of this pass.
+    queue: VecDeque<String>,
+    /// Where the turn of the first file in the queue ends.
+    turn_end: Option<u64>,
+    next_pass: Instant,
+}
+
+pub async fn open_stream(context: Context) -> Result<Box<dyn Source>> {
+    let (disk, name) = attach_parent(&context).await?;
+    let prefix =
+        context.config.get("file").and_then(|path| path.strip_suffix(&name)).unwrap_or("").to_owned();
+    let options = Options {
+        format: Format::Lines,
+        is_stream: true,
+        requires_line_break: true,
+        skips_bad_lines: false,
+        ..options(&context.config)?
+    };
+    FileSource::open(&context, disk, prefix, Selection::One(name), options)
+}
+
+pub async fn open_directory(context: Context) -> Result<Box<dyn Source>> {
+    let directory = context.config.get("directory").unwrap_or("");
+    let disk = context.runtime.storage.attach(directory, false).await.map_err(retriable)?;
+    let patterns = context.config.list("file.pattern").into_iter().map(folded).collect();
+    let selection =
+        Selection::Matching { patterns, task: context.task as u64, tasks: context.tasks.max(1) as u64 };
+    let prefix = format!("{}/", directory.trim_end_matches('/'));
+    FileSource::open(&context, disk, prefix, selection, options(&context.config)?)
+}
+
+fn options(config: &Config) -> Result<Options> {
+    Ok(Options {
+        format: keys::format(config),
+        is_stream: false,
+        encoding: keys::encoding(config)?,
+        batch_size: config.parse("batch.size")?,
+        line_bytes_max: config.parse("line.max.bytes")?,
+        requires_line_break: config.flag("line.break.required"),
+        skips_bad_lines: config
+            .get("errors.tolerance")
+            .is_some_and(|value| value.eq_ignore_ascii_case("all")),
+        csv: table::Options {
+            separator: keys::separator(config)?,
+            header_line: config.parse("csv.header.line").ok(),
+            columns: config.list("csv.columns").into_iter().map(str::to_owned).collect(),
+            trims: config.flag("csv.trim"),
+        },
+        line_schema: Arc::new(Schema::new(Type::String)),
+    })
+}
+
+impl FileSource {
+    fn open(
+        context: &Context,
+        disk: Arc<dyn Disk>,
+        prefix: String,
+        selection: Selection,
+        options: Options,
+    ) -> Result<Box<dyn Source>> {
+        let mut files = BTreeMap::new();
+        for SourceOffset { partition, offset } in
+            context.offsets.iter().filter(|stored| !stored.offset.is_null())
+        {
+            let Some(name) = partition["filename"].as_str().and_then(|path| path.strip_prefix(&prefix))
+            else {
+                continue;
+            };
+            let progress = Progress::from_offset(offset).ok_or_else(|| {
+                Error::Fatal(format!(
+                    "the offset of {prefix}{name} needs a `position` that is a number from 0"
+                ))
+            })?;
+            files.insert(name.to_owned(), Tracked { progress, ..Tracked::default() });
+        }
+        let duration = |key| context.config.parse(key).map_or(POLL_TIME, Duration::from_millis);
+        Ok(Box::new(FileSource {
+            runtime: context.runtime.clone(),
+            disk,
+            prefix,
+            selection,
+            topic: context.config.get("topic").unwrap_or("").into(),
+            options,
+            interval: duration("poll.interval.ms"),
+            settle: duration("settle.ms"),
+            files,
+            queue: VecDeque::new(),
+            turn_end: None,
+            next_pass: context.runtime.clock.now(),
+        }))
+    }
+
+    async fn names(&self) -> Result<VecDeque<String>> {
+        let (patterns, task, tasks) = match &self.selection {
+            Selection::One(name) => return Ok([name.clone()].into()),
+            Selection::Matching { patterns, task, tasks } => (patterns, *task, *tasks),
+        };
+        let entries = self.disk.list("").await.map_err(retriable)?;
+        let files = entries.into_iter().filter(|entry| entry.kind == EntryKind::File).map(|entry| entry.name);
+        // `~$` starts the lock files of Excel
+        let visible = files.filter(|name| !name.starts_with('.') && !name.starts_with("~$"));
+        let own = visible.filter(|name| hash([name.as_bytes()]) % tasks == task);
+        let names: VecDeque<_> =
+            own.filter(|name| patterns.iter().any(|pattern| matches(pattern, &folded(name)))).collect();
+        if names.len() > FILES_MAX {
+            let directory = &self.prefix;
+            return Err(Error::Fatal(format!(
+                "a task has more than {FILES_MAX} files in {directory}; remove those that were read"
+            )));
+        }
+        Ok(names)
+    }
+
+    /// The next records of a file, and whether its turn continues.
+    async fn read(&mut self, name: &str) -> Result<(Batch, bool)> {
+        let file = match self.disk.open(name, Open::Read).await {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok((Batch::default(), false)),
+            opened => opened.map_err(retriable)?,
+        };
+        let (length, now) = (file.len().await.map_err(retriable)?, self.runtime.now());
+        let tracked = self.files.entry(name.to_owned()).or_default();
+        let since =
+            tracked.seen.filter(|(seen, _)| *seen == length).map_or(now.monotonic, |(_, since)| since);
+        tracked.seen = Some((length, since));
+        let (path, earlier) = (format!("{}{name}", self.prefix), tracked.progress.clone());
+        let is_settled = since.after(self.settle) <= now.monotonic;
+        let reader = Reader { options: &self.options, path: &path, file, length, is_settled };
+        let values = match reader.read(&mut tracked.progress).await {
+            Err(Error::Data(reason)) if self.options.skips_bad_lines => {
+                if tracked.reported.replace(length) != Some(length) {
+                    tracing::warn!("skipped the rest of {reason}");
+                }
+                Vec::new()
+            }
+            Err(Error::Data(reason)) => return Err(Error::Fatal(reason)),
+            values => values?,
+        };
+        if tracked.progress == earlier {
+            return Ok((Batch::default(), false));
+        }
+        let record = |value| Record {
+            timestamp: Some(now.wall.0),
+            ..Record::new(self.topic.clone(), Data::default(), value)
+        };
+        let offset = SourceOffset {
+            partition: json!({ "filename": path }),
+            offset: tracked.progress.to_offset(&self.options),
+        };
+        let continues = tracked.progress.position < *self.turn_end.get_or_insert(length);
+        Ok((Batch { records: values.into_iter().map(record).collect(), offsets: vec![offset] }, continues))
+    }
+
+    async fn next_batch(&mut self) -> Result<Batch> {
+        let deadline = self.runtime.clock.now().after(POLL_TIME);
+        if self.queue.is_empty() {
+            if self.next_pass > self.runtime.clock.now() {
+                self.runtime.sleep_until(self.next_pass.min(deadline)).await;
+                return Ok(Batch::default());
+            }
+            self.queue = self.names().await?;
+            self.next_pass = self.runtime.clock.now().after(self.interval);
+        }
+        while let Some(name) = self.queue.pop_front() {
+            let (batch, continues) = self.read(&name).await?;
+            if continues {
+                self.queue.push_front(name);
+            } else {
+                self.turn_end = None;
+            }
+            if !batch.offsets.is_empty() || self.runtime.clock.now() >= deadline {
+                return Ok(batch);
+            }
+        }
+        Ok(Batch::default())
+    }
+}
+
+impl Source for FileSource {
+    fn poll(&mut self) -> BoxFuture<'_, Result<Batch>> {
+        Box::pin(self.next_batch())
+    }
+}
+
+fn folded(text: &str) -> Vec<char> {
+    text.to_lowercase().chars().collect()
+}
+
+/// Only the last `*` is ever widened, which is enough and keeps the time quadratic.
+fn matches(pattern: &[char], name: &[char]) -> bool {
+    let (mut in_pattern, mut in_name, mut last_star) = (0, 0, None);
+    while let Some(next) = name.get(in_name) {
+        match (pattern.get(in_pattern), last_star) {
+            (Some('*'), _) => (in_pattern, last_star) = (in_pattern + 1, Some((in_pattern + 1, in_name))),
+            (Some(wanted), _) if wanted == next || *wanted == '?' => {
+                (in_pattern, in_name) = (in_pattern + 1, in_name + 1)
+            }
+            (_, Some((after, from))) => {
+                (in_pattern, in_name, last_star) = (after, from + 1, Some((after, from + 1)))
+            }
+            _ => return false,
+        }
+    }
+    pattern[in_pattern..].iter().all(|rest| *rest == '*')
+}
