@@ -5,8 +5,10 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use milena_probe::Hook;
+use milena_runtime::sync::oneshot;
 
 use crate::entropy::{Ratio, Salt, Stream};
+use crate::node::Node;
 use crate::trace::digest;
 use crate::world::{DRIVER, World};
 
@@ -17,8 +19,14 @@ const FIRES: Ratio = Ratio::new(1, 4);
 /// The share of expensive checks that run.
 const EXPENSIVE: Ratio = Ratio::new(1, 20);
 
-/// The sites that are faults. With a short session, lost heartbeats move coordinators faster than a group rebalances.
-const FAULTS: [&str; 1] = ["heartbeat: one is left out"];
+/// The site that is a fault. With a short session, lost heartbeats move coordinators faster than a group rebalances.
+pub(crate) const HEARTBEAT_LEFT_OUT: &str = "heartbeat: one is left out";
+/// The site that makes a producer send a batch again.
+pub(crate) const PRODUCE_TIMED_OUT: &str = "produce: no time to wait";
+/// The mark of a leader that appends a new set of voters.
+pub(crate) const VOTERS_CHANGE: &str = "quorum: the voter set changes";
+/// The mark of a follower that truncates its metadata log.
+pub(crate) const TRUNCATION: &str = "quorum: a follower truncated records that its leader does not have";
 
 /// The marks and sites reached so far.
 pub(crate) struct Marks {
@@ -27,6 +35,8 @@ pub(crate) struct Marks {
     is_healed: bool,
     passed: BTreeMap<&'static str, u64>,
     sites: BTreeMap<&'static str, Site>,
+    /// The faults that wait for a mark. Each learns the node that reached it.
+    waiting: Vec<(&'static str, oneshot::Sender<usize>)>,
 }
 
 struct Site {
@@ -37,16 +47,30 @@ struct Site {
 
 impl Marks {
     pub(crate) fn new(seed: u64, buggify: bool) -> Marks {
-        Marks { seed, buggify, is_healed: false, passed: BTreeMap::new(), sites: BTreeMap::new() }
+        let (passed, sites, waiting) = Default::default();
+        Marks { seed, buggify, is_healed: false, passed, sites, waiting }
     }
 
-    /// From now on the sites that are faults do not fire.
+    /// Tells those that wait for the mark `name` that `node` has reached it.
+    pub(crate) fn reached(&mut self, name: &str, node: usize) {
+        for (_, waiter) in self.waiting.extract_if(.., |(awaited, _)| *awaited == name) {
+            // it may have stopped waiting
+            let _ = waiter.send(node);
+        }
+    }
+
+    /// How often the site `name` has fired.
+    pub(crate) fn fired(&self, name: &str) -> u64 {
+        self.sites.get(name).map_or(0, |site| site.fired)
+    }
+
+    /// From now on the site that is a fault does not fire.
     pub(crate) fn heal(&mut self) {
         self.is_healed = true;
     }
 
     fn fires(&mut self, name: &'static str) -> bool {
-        if !self.buggify || (self.is_healed && FAULTS.contains(&name)) {
+        if !self.buggify || (self.is_healed && name == HEARTBEAT_LEFT_OUT) {
             return false;
         }
         let seed = self.seed;
@@ -66,12 +90,23 @@ impl Marks {
     }
 }
 
+impl World {
+    /// Waits until a node reaches the mark `name`, and returns that node before virtual time goes on.
+    pub(crate) async fn next_mark(&self, name: &'static str) -> Node {
+        let (waiter, reached) = oneshot::channel();
+        self.lock().marks.waiting.push((name, waiter));
+        Node::new(self.clone(), reached.await.expect("the world keeps the sender until it is used"))
+    }
+}
+
 struct Probe(World);
 
 impl Hook for Probe {
     fn mark(&self, name: &'static str) {
         let mut state = self.0.lock();
         *state.marks.passed.entry(name).or_default() += 1;
+        let node = state.turn_of;
+        state.marks.reached(name, node);
         state.note(DRIVER, "mark", &[digest(name.as_bytes())], || name.to_owned());
     }
 
@@ -97,4 +132,21 @@ pub(crate) fn install(world: &World) {
 /// Disconnects this thread's probes.
 pub(crate) fn remove() {
     milena_probe::install(None);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sites_and_marks_that_are_named_here_exist() {
+        for (name, source) in [
+            (HEARTBEAT_LEFT_OUT, include_str!("../../src/broker/src/lifecycle.rs")),
+            (PRODUCE_TIMED_OUT, include_str!("../../src/broker/src/handler/produce.rs")),
+            (VOTERS_CHANGE, include_str!("../../src/quorum/src/change.rs")),
+            (TRUNCATION, include_str!("../../src/quorum/src/fetch/take.rs")),
+        ] {
+            assert!(source.contains(&format!("!(\"{name}\")")), "{name}");
+        }
+    }
 }

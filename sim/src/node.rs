@@ -181,6 +181,17 @@ impl Node {
         self.world.lock().nodes[self.index].up
     }
 
+    /// Whether it answers nothing, not even with a refusal: its process is paused, or it has no power.
+    pub(crate) fn is_silent(&self) -> bool {
+        let node = &self.world.lock().nodes[self.index];
+        node.paused || !node.powered
+    }
+
+    /// How often its machine was turned on.
+    pub(crate) fn power_cycles(&self) -> u64 {
+        self.world.lock().nodes[self.index].machine
+    }
+
     /// How many processes have been started on it.
     pub fn incarnation(&self) -> u64 {
         self.world.lock().nodes[self.index].incarnation

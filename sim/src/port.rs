@@ -7,8 +7,8 @@ use std::task::Poll;
 use milena_runtime::{BoxFuture, Clock, Entropy, Interleave, Lane, Runtime, Task, Tasks};
 use milena_types::{Instant, Timestamp};
 
-use crate::entropy::{Salt, Stream};
-use crate::executor::{Delay, now_ns};
+use crate::entropy::{Ratio, Salt, Stream};
+use crate::executor::{Delay, nanos, now_ns};
 use crate::task;
 use crate::world::{DRIVER, World};
 
@@ -16,6 +16,8 @@ use crate::world::{DRIVER, World};
 const BLOCKING_NS: (u64, u64) = (1_000, 2_000_000);
 /// How often a task yields at most before it enters shared state.
 const YIELDS_MAX: u64 = 3;
+/// How often it is preempted instead, in runs with preemption.
+const PREEMPTED: Ratio = Ratio::new(1, 2);
 
 #[derive(Clone)]
 pub(crate) struct Port {
@@ -96,6 +98,11 @@ impl Interleave for Port {
         let often = state.options.interleave;
         if !state.draw_chance(Salt::Interleave, DRIVER, often) {
             return None;
+        }
+        let preempt_ns = nanos(state.options.preempt);
+        if preempt_ns > 0 && state.draw_chance(Salt::Interleave, DRIVER, PREEMPTED) {
+            let span_ns = state.draw_between(Salt::Interleave, DRIVER, (1, preempt_ns));
+            return Some(Box::pin(Delay::after(span_ns)));
         }
         let yields = state.draw_between(Salt::Interleave, DRIVER, (1, YIELDS_MAX));
         Some(Box::pin(yield_now(yields)))

@@ -35,6 +35,8 @@ pub struct Options {
     pub buggify: bool,
     /// How often a task yields before it enters shared state.
     pub interleave: Ratio,
+    /// The longest time for which such a task is sometimes preempted instead, so that disks and the network go on.
+    pub preempt: Duration,
     /// How many unread bytes a connection holds in each direction.
     pub window_bytes: u32,
 }
@@ -51,6 +53,7 @@ impl Options {
             record: false,
             buggify: true,
             interleave,
+            preempt: Duration::ZERO,
             window_bytes,
         }
     }

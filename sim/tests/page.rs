@@ -13,6 +13,7 @@ fn page_of(seed: u64) -> (View, String) {
         plan: "</script><script>document.title = 'broken out'</script>".to_owned(),
         commit: "0123456789ab".to_owned(),
         broken: None,
+        stall: outcome.counts.longest_stall,
         hash: outcome.result.hash,
         events: outcome.result.events,
         simulated_ns: outcome.result.simulated.as_nanos() as u64,

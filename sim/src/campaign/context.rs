@@ -18,6 +18,7 @@ pub(crate) struct RunContext {
     pub(crate) judge: Judge,
     pub(crate) progress: Progress,
     pub(crate) members: Members,
+    pub(super) stalls: super::stalls::Stalls,
     /// The client machine of this clone.
     pub(crate) client: i64,
 }

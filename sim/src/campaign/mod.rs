@@ -11,11 +11,13 @@ mod lag_limit;
 mod logs;
 mod members;
 pub mod museum;
+mod outages;
 mod phases;
 mod pool;
 mod recovery_points;
 mod report;
 mod settings;
+mod stalls;
 mod tally;
 mod transactions;
 mod verdict;
@@ -88,6 +90,7 @@ pub fn execute(plan: Plan, how: &How) -> Outcome {
         polls_max: POLLS_MAX,
         buggify: plan.buggify,
         interleave: Ratio::percent(plan.yield_percent),
+        preempt: Duration::from_micros(plan.preempt_us),
         window_bytes: plan.window_bytes,
         ..Options::new(plan.seed, plan.safety() + JUDGING)
     };

@@ -10,6 +10,7 @@ use milena_types::{ErrorCode, Offset, TopicPartition};
 
 use super::groups::check_groups;
 use super::lag_limit::LagLimit;
+use super::outages::watch_outages;
 use super::transactions::{check_transactions, transactions_end};
 use super::{Cluster, Members, Progress, RunContext};
 use crate::fault::{Damage, DataLoss, Fault};
@@ -29,8 +30,6 @@ pub(super) const TIMEOUT: Duration = Duration::from_secs(90);
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How often the state of partitions is reported.
 const STATE_INTERVAL: Duration = Duration::from_millis(250);
-/// `broker.session.timeout.ms` if a plan does not set it.
-const SESSION: Duration = Duration::from_secs(3);
 /// Time for a compaction.
 const COMPACTION_TIME: Duration = Duration::from_secs(1);
 /// An operator acts on what nodes have not repaired by themselves after this time.
@@ -46,18 +45,20 @@ pub(super) async fn run_phases(world: World, plan: Plan, judge: Judge) {
         judge,
         progress: Progress::default(),
         members: Members::default(),
+        stalls: Default::default(),
         client: 0,
     };
     cluster.set_judge(&context.judge);
     cluster.supervise();
     cluster.members().for_each(|member| watch_quorum(&context, member));
     watch_replicas(&context, &plan);
+    watch_outages(&context);
     for fault in &plan.faults {
-        let (cluster, fault) = (cluster.clone(), fault.clone());
-        context.cluster.spawn("fault", async move {
-            cluster.world.sleep_until(Duration::from_micros(fault.at_us)).await;
-            cluster.world.note("fault", format_args!("{}{}", fault.kind, fault.args));
-            fault.act(&cluster).await;
+        let (context, world, fault) = (context.clone(), world.clone(), fault.clone());
+        cluster.spawn("fault", async move {
+            world.sleep_until(Duration::from_micros(fault.at_us)).await;
+            world.note("fault", format_args!("{}{}", fault.kind, fault.args));
+            context.inject(&fault).await;
         });
     }
     start_clients(&context, &plan);
@@ -119,9 +120,7 @@ fn start_clients(context: &RunContext, plan: &Plan) {
 
 /// Tells the judge when every former leader knows that it was replaced.
 fn tell_when_settled(context: &RunContext, plan: &Plan) {
-    let sessions = plan.knobs.iter().filter_map(|knobs| knobs.get("broker.session.timeout.ms").ok());
-    let session = sessions.max().map_or(SESSION, Duration::from_millis);
-    let context = context.clone();
+    let (context, session) = (context.clone(), plan.session());
     context.cluster.clone().spawn("settled", async move {
         let world = &context.cluster.world;
         // until then a silent node may still be fenced

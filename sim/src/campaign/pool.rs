@@ -54,8 +54,9 @@ impl Pool {
 
     /// The same pool with another time limit for a run.
     #[must_use]
-    pub fn with_patience(self, patience: Duration) -> Pool {
-        Pool { patience, ..self }
+    pub fn with_patience(mut self, patience: Duration) -> Pool {
+        self.patience = patience;
+        self
     }
 
     /// How many runs go on at a time.
@@ -121,6 +122,17 @@ impl Pool {
             !is_wanted
         })?;
         Ok(first)
+    }
+}
+
+impl Drop for Pool {
+    /// Waits for the workers, so that none outlives the campaign and their CPU time counts as its own.
+    fn drop(&mut self) {
+        for mut lane in self.lanes.drain(..).flatten() {
+            // an idle worker has nothing to save, and may have ended already
+            let _ = lane.child.kill();
+            let _ = lane.child.wait();
+        }
     }
 }
 

@@ -82,6 +82,12 @@ pub struct Report {
     pub simulated_ms: u64,
     /// Records acknowledged.
     pub acknowledged: u64,
+    /// The longest wait of a client, in milliseconds.
+    #[serde(default)]
+    pub longest_stall_ms: u64,
+    /// The longest part of a wait that no fault explains, in milliseconds, and that wait.
+    #[serde(default)]
+    pub least_explained: Option<(u64, String)>,
     /// The sums of this run by name.
     pub sums: BTreeMap<String, u64>,
     /// How it failed, if it did.
@@ -110,6 +116,11 @@ impl Report {
             polls: result.polls,
             simulated_ms: u64::try_from(result.simulated.as_millis()).unwrap_or(u64::MAX),
             acknowledged: outcome.counts.acknowledged,
+            longest_stall_ms: outcome.counts.longest_stall.map_or(0, |stall| stall.span.as_millis() as u64),
+            least_explained: outcome
+                .counts
+                .least_explained
+                .map(|stall| (stall.unexplained.as_millis() as u64, stall.to_string())),
             sums: tally::sums(outcome),
             broken,
         }

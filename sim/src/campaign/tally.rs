@@ -10,6 +10,10 @@ use crate::fault::FAMILIES;
 pub struct Tally {
     /// The number of runs.
     pub runs: u64,
+    /// The longest wait of a client in milliseconds, and its seed.
+    pub longest_stall: Option<(u64, u64)>,
+    /// The wait with the longest part that no fault explains: that part in milliseconds, the wait, and its seed.
+    pub least_explained: Option<((u64, String), u64)>,
     sums: BTreeMap<String, (u64, u64)>,
 }
 
@@ -33,6 +37,9 @@ impl Tally {
     /// Adds a run.
     pub fn take_in(&mut self, report: &Report) {
         self.runs += 1;
+        self.longest_stall = self.longest_stall.max(Some((report.longest_stall_ms, report.seed)));
+        let own = report.least_explained.clone().map(|stall| (stall, report.seed));
+        self.least_explained = self.least_explained.take().max(own);
         for (name, count) in &report.sums {
             self.add(name, *count);
         }

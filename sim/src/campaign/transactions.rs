@@ -15,14 +15,12 @@ use super::phases::{TIMEOUT, in_time, last_client, until};
 use crate::oracle::{CommittedRead, OfTransaction};
 use crate::plan::Plan;
 use crate::workload::transaction::application::{Application, GROUP, config, machines};
-use crate::workload::transaction::{AGAIN, Actor, INPUT, OUTPUT, PARTITIONS, SETUP, named};
+use crate::workload::transaction::{AGAIN, Actor, INPUT, LAST_TIMEOUT, OUTPUT, PARTITIONS, SETUP, named};
 use crate::workload::{PlanPartition, VOTERS};
 
 /// How much longer than its timeout a transaction may stay open in a healthy cluster. It is well below the 30 s after
 /// which brokers give up a request.
 const GRACE: Duration = Duration::from_secs(10);
-/// The timeout of the transactions of these checks.
-const OWN_TIMEOUT: Duration = Duration::from_secs(5);
 /// A partition that needs all its replicas.
 const STUCK: PlanPartition = PlanPartition { topic: 4_003, partition: 0 };
 /// Two transactional ids with the same hash, and so with the same coordinator.
@@ -40,9 +38,7 @@ pub(super) async fn transactions_end(context: &RunContext, plan: &Plan) -> Resul
     let actor = &Actor::new(context, &last_client(context).0);
     machines(context).for_each(|machine| machine.kill());
     wait(actor, TIMEOUT, || out_of_sync(actor)).await?;
-    let timeouts =
-        plan.acts.iter().filter_map(|act| act.args.get("timeout_ms").ok()).map(Duration::from_millis);
-    wait(actor, timeouts.fold(OWN_TIMEOUT, Duration::max) + GRACE, || open(actor)).await
+    wait(actor, plan.transaction_timeout() + GRACE, || open(actor)).await
 }
 
 /// Processes the rest of the input, and reads everything.
@@ -58,7 +54,7 @@ pub(super) async fn check_transactions(context: &RunContext, plan: &Plan) -> Res
     }
     let what = "the records of transactions";
     let input = in_time(true, &actor.runtime, what, async || read_all(actor, &INPUT).await).await?;
-    Application { config: config("last", OWN_TIMEOUT), processes: true, pause_us: 0 }.boot(context);
+    Application { config: config("last", LAST_TIMEOUT), processes: true, pause_us: 0 }.boot(context);
     wait(actor, TIMEOUT, || unprocessed(actor, &input)).await?;
     transactions_end(context, plan).await?;
     let asked = context.judge.tick();
@@ -187,7 +183,7 @@ async fn leave_open(actor: &Actor, id: &'static str, tp: PlanPartition) -> Resul
     machine.boot_idle();
     let own = Actor::on(&actor.context, &machine.runtime().expect("it was booted"), machine.clone());
     let written = async {
-        let mut producer = TransactionalProducer::init(&own.client, config(id, OWN_TIMEOUT)).await?;
+        let mut producer = TransactionalProducer::init(&own.client, config(id, LAST_TIMEOUT)).await?;
         let mut transaction = producer.begin().await?;
         transaction.send(ProducerRecord::new(tp.topic(), "aborted").partition(tp.index())).await?.await?;
         Ok(())

@@ -127,6 +127,7 @@ pub(super) fn replay(replay: &Replay) -> Result<bool, Problem> {
     if let Some(file) = &replay.html {
         let title = format!("seed {}", outcome.plan.seed);
         let about = About::of(&outcome.result, title, outcome.plan.to_string(), commit());
+        let about = About { stall: outcome.counts.longest_stall, ..about };
         write_page(&page(&view, &about), file, replay.picture.as_deref(), &replay.look)?;
         return Ok(outcome.result.failure.is_none());
     }
@@ -227,6 +228,12 @@ fn verdict(outcome: &Outcome, view: &View, out: &mut impl Write) -> std::io::Res
         "# {:?} simulated, {} events, hash {:016x}; {} records acknowledged, {} read",
         result.simulated, result.events, result.hash, outcome.counts.acknowledged, outcome.counts.read
     )?;
+    let counts = &outcome.counts;
+    for (what, stall) in
+        [("longest stall", counts.longest_stall), ("least explained", counts.least_explained)]
+    {
+        stall.map_or(Ok(()), |stall| writeln!(out, "# {what}: {stall}"))?;
+    }
     for (rule, count) in &outcome.counts.passed_over {
         writeln!(out, "# ignored: {rule}, {count} times")?;
     }

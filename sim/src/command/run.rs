@@ -126,6 +126,8 @@ fn result(report: &Report) -> Value {
         "events": report.events,
         "simulated_ms": report.simulated_ms,
         "acknowledged": report.acknowledged,
+        "longest_stall_ms": report.longest_stall_ms,
+        "unexplained_stall_ms": report.least_explained.as_ref().map_or(0, |(ms, _)| *ms),
         "rule": report.broken.as_ref().map(|broken| &broken.rule),
     })
 }
@@ -159,6 +161,10 @@ fn print(
     }
     if !floors.is_empty() {
         say!("{}", floors::table(floors).trim_end());
+    }
+    if let (Some((ms, longest)), Some(((_, stall), seed))) = (tally.longest_stall, &tally.least_explained) {
+        say!("longest stall: {:.3} s in seed {longest}", ms as f64 / 1e3);
+        say!("least explained: in seed {seed} {stall}");
     }
     failures.print();
     let (seconds, failed) = (progress.elapsed().as_secs_f64(), failures.len());

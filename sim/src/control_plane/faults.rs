@@ -3,8 +3,10 @@
 
 use std::time::Duration;
 
+use super::known_state::KnownState;
 use super::nodes::Nodes;
 use crate::entropy::Salt;
+use crate::fault::quorum_timing::MOMENTS;
 use crate::world::Random;
 
 /// The longest time between two faults.
@@ -26,6 +28,38 @@ pub(crate) async fn inject_faults(nodes: &Nodes, span: Duration) -> u64 {
         }
         faults += 1;
         inject(nodes, &random);
+    }
+}
+
+/// From now on, until clients stop, strikes some nodes right after a vote, a change of voters or a truncation.
+pub(super) fn aim(nodes: &Nodes, known: &KnownState) {
+    for (_, mark) in MOMENTS {
+        let (this, known, random) = (nodes.clone(), known.clone(), nodes.world.random(Salt::Faults));
+        nodes.later(async move {
+            loop {
+                let machine = this.world.next_mark(mark).await;
+                if known.is_over() {
+                    return;
+                }
+                let victim = (0..this.count()).find(|index| this.node(*index).index() == machine.index());
+                // if every vote were followed by a fault, no leader would stay
+                if let Some(victim) = victim.filter(|_| random.below(3) == 0) {
+                    known.count(|counts| counts.aimed += 1);
+                    strike(&this, &random, victim);
+                }
+            }
+        });
+    }
+}
+
+fn strike(nodes: &Nodes, random: &Random, victim: u16) {
+    let (short, long) =
+        (random.span(Duration::ZERO, Duration::from_millis(50)), random.span(PAUSE_MAX, DURATION_MAX));
+    match random.below(5) {
+        0 => nodes.kill(victim, short),
+        1 => nodes.power_loss(victim, short),
+        2 | 3 => cut(nodes, random, victim, long),
+        _ => cut(nodes, random, (victim + 1) % nodes.count(), long),
     }
 }
 

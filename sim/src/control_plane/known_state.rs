@@ -63,6 +63,11 @@ impl KnownState {
         self.lock().counts.unanswered += 1;
     }
 
+    /// Changes the counts.
+    pub(super) fn count(&self, change: impl FnOnce(&mut Counts)) {
+        change(&mut self.lock().counts);
+    }
+
     /// A producer got `id`. Returns whether it is new.
     pub(super) fn is_new_producer_id(&self, id: i64) -> bool {
         let mut reported = self.lock();

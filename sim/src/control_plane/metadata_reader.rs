@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use milena_metadata::{Image, Partition};
-use milena_metalog::{MetaEvent, MetaLog};
+use milena_metalog::{MetaEvent, MetaLog, VotersOrigin};
 use milena_runtime::{Lane, Runtime};
-use milena_types::{LeaderEpoch, Offset, PartitionIndex};
+use milena_types::{LeaderEpoch, NodeId, Offset, PartitionIndex};
 use milena_wire::metadata_record::MetadataRecord;
 
 use super::Counts;
 use super::partition_changes::PartitionChanges;
-use crate::oracle::{Observation, OfMetadata};
+use crate::oracle::{Observation, OfMetadata, OfVoter};
 use crate::trace::digest;
 use crate::world::World;
 
@@ -45,11 +45,19 @@ impl MetadataReader {
         let (metadata_reader, world) = (self.clone(), world.clone());
         let process = format!("{} {}", process.0, process.1);
         let mut subscription = metalog.subscribe(Offset::ZERO);
+        let (metalog, mut led) = (metalog.clone(), None);
         runtime.spawn(Lane::Control, "watch", async move {
             while let Some(event) = subscription.next().await {
                 metadata_reader.note_new(&event, &world);
                 for what in metadata_reader.take_in(&event) {
                     report(&Observation::Metadata { process: process.clone(), what });
+                }
+                match event {
+                    MetaEvent::Leadership(leadership) if leadership.is_self => led = Some(leadership.epoch),
+                    MetaEvent::Committed { epoch, .. } => {
+                        committed(&metalog, led.filter(|led| *led == epoch)).iter().for_each(&report);
+                    }
+                    MetaEvent::Leadership(_) | MetaEvent::Snapshot { .. } => {}
                 }
             }
         });
@@ -106,12 +114,32 @@ impl MetadataReader {
         self.lock().image.topic(topic).and_then(|topic| topic.partition(index)).cloned()
     }
 
+    /// Looks at the newest metadata that any process has read.
+    pub(crate) fn with_image<T>(&self, look: impl FnOnce(&Image) -> T) -> T {
+        look(&self.lock().image)
+    }
+
     /// Adds the counts of this reader.
     pub(super) fn counts(&self, counts: Counts) -> Counts {
         let reported = self.lock();
         let (terms, snapshots) = (reported.epochs.len() as u64, reported.snapshots);
         Counts { terms, snapshots, compared: reported.compared, ..counts }
     }
+}
+
+/// The high watermark and the voters of `metalog`, if the record of these is committed. `led` is an epoch in which it has
+/// raised the high watermark as the leader.
+fn committed(metalog: &MetaLog, led: Option<LeaderEpoch>) -> Option<Observation> {
+    let (end, in_force) = (metalog.high_watermark()?.offset(), metalog.voters()?);
+    let since = match in_force.origin {
+        VotersOrigin::Bootstrap => Offset(-1),
+        VotersOrigin::Log(at) => at,
+    };
+    let voters: Vec<NodeId> = in_force.set.iter().map(|voter| voter.key.id).collect();
+    let led = led.filter(|led| *led == metalog.leadership().epoch);
+    let node = metalog.node_id();
+    (since < end && !voters.is_empty())
+        .then_some(Observation::Voter { node, what: OfVoter::Committed { end, led, voters, since } })
 }
 
 impl Told {
@@ -154,7 +182,7 @@ fn add(image: &mut Image, base: Offset, last: Offset, records: &[MetadataRecord]
 #[cfg(test)]
 mod tests {
     use milena_metalog::{Leadership, SnapshotId};
-    use milena_types::{NodeId, Timestamp, Uuid};
+    use milena_types::{Timestamp, Uuid};
     use milena_wire::Str;
     use milena_wire::messages::topic_record::TopicRecord;
 

@@ -9,6 +9,8 @@ mod metadata_reader;
 pub(crate) mod nodes;
 mod oracles;
 mod partition_changes;
+mod traffic;
+mod voter_changes;
 
 use std::time::Duration;
 
@@ -16,6 +18,7 @@ use known_state::KnownState;
 pub(crate) use metadata_reader::MetadataReader as Agreement;
 use metadata_reader::MetadataReader;
 use nodes::{Nodes, Shape};
+pub(crate) use traffic::{Traffic, VOTE};
 
 use crate::run::{Options, RunResult, run_with};
 use crate::world::World;
@@ -48,6 +51,10 @@ pub struct Counts {
     pub snapshots: u64,
     /// The number of faults.
     pub faults: u64,
+    /// The faults that struck right after a vote, a change of voters or a truncation.
+    pub aimed: u64,
+    /// How often a voter was removed and added again.
+    pub voter_changes: u64,
 }
 
 impl Counts {
@@ -62,6 +69,8 @@ impl Counts {
             compared: self.compared + other.compared,
             snapshots: self.snapshots + other.snapshots,
             faults: self.faults + other.faults,
+            aimed: self.aimed + other.aimed,
+            voter_changes: self.voter_changes + other.voter_changes,
         }
     }
 }
@@ -80,7 +89,12 @@ pub async fn run_phases(world: World, controllers: u16) -> Counts {
     if !nodes.until_all_serve(TIMEOUT).await {
         world.fail("liveness", format!("not all nodes serve before any fault: {}", nodes.last_end()));
     }
-    let clients: Vec<_> = (0..CLIENTS).map(|client| clients::begin(&nodes, &known, client)).collect();
+    let mut clients: Vec<_> = (0..CLIENTS).map(|client| clients::begin(&nodes, &known, client)).collect();
+    // every other seed keeps its voters, and with them a majority more often
+    if world.random(crate::Salt::Workload).below(2) == 0 {
+        clients.push(voter_changes::begin(&nodes, &known, controllers, TIMEOUT));
+    }
+    faults::aim(&nodes, &known);
     let span = world.random(crate::Salt::Faults).span(FAULT_PHASE.0, FAULT_PHASE.1);
     let faults = faults::inject_faults(&nodes, span).await;
     known.end();

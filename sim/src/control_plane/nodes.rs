@@ -12,16 +12,16 @@ use milena_types::{NodeId, Uuid};
 
 use super::metadata_reader::MetadataReader;
 use super::oracles::Oracles;
+use super::traffic::Traffic;
 use crate::entropy::Salt;
 use crate::node::{Node, start};
+use crate::plan::CONTROLLER_PORT;
 use crate::world::World;
 
 /// The cluster's id.
 const CLUSTER: &str = "milena-several-nodes-1";
 /// The port of the client listener.
 pub(crate) const PORT: u16 = 9092;
-/// The port of the controller listener.
-const CONTROLLER_PORT: u16 = 9093;
 /// How often the supervisor checks the nodes.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The most brokers that are separate nodes.
@@ -198,6 +198,8 @@ impl Nodes {
 
     /// Keeps all nodes running from now on.
     pub(crate) fn supervise(&self) {
+        let (oracles, world) = (self.oracles.clone(), self.world.clone());
+        Traffic::default().watch(&self.world, &self.lab, move |_, seen| oracles.observe(&world, seen));
         let nodes = self.clone();
         drop(self.lab.spawn("supervisor", async move {
             loop {

@@ -1,6 +1,6 @@
 //! Faults. A fault is a value with a time and belongs to a family. A family is one file: it draws faults for a seed
 //! and implements them. A fault ends by itself, and everything is repaired at the end of the fault phase. Faults
-//! must not depend on the state of the system under test.
+//! must not depend on the state of the system under test, except that some wait for the moment at which they strike.
 
 mod accept;
 mod broken_client;
@@ -14,7 +14,9 @@ mod file_kind;
 mod full_disk;
 mod hang_power;
 mod hold;
+pub(crate) mod impact;
 mod kill;
+mod late_isr_change;
 pub(crate) mod long_outage;
 mod lying_sync;
 mod misdirect;
@@ -22,6 +24,7 @@ mod node_links;
 mod one_file;
 mod pause;
 mod power;
+pub(crate) mod quorum_timing;
 pub(crate) mod replaced_disk;
 mod reset;
 mod rot;
@@ -132,6 +135,8 @@ families! {
     node_links,
     long_outage,
     successive_failures,
+    quorum_timing,
+    late_isr_change,
 }
 
 /// Faults after which the node is gone or still reachable by the others, so that none of its heartbeats is lost.

@@ -112,6 +112,11 @@ impl World {
         woken.into_iter().for_each(std::task::Waker::wake);
     }
 
+    /// Whether nothing passes from `from` to `to`.
+    pub(crate) fn is_blocked(&self, from: &Node, to: &Node) -> bool {
+        self.lock().net.links.get(&(from.index(), to.index())).is_some_and(|link| link.blocked)
+    }
+
     /// Blocks all links between `these` and `those` in both directions.
     pub fn partition(&self, these: &[Node], those: &[Node]) {
         self.each_pair(these, those, true);

@@ -6,6 +6,7 @@ mod lifecycle;
 mod link;
 mod listen;
 mod stream;
+mod tap;
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
@@ -15,6 +16,7 @@ use std::time::Duration;
 pub use link::Link;
 use listen::Listening;
 use stream::Conn;
+pub(crate) use tap::Frame;
 
 use crate::entropy::Ratio;
 use crate::executor::nanos;
@@ -92,6 +94,7 @@ pub(crate) struct Net {
     conns: BTreeMap<u64, Conn>,
     aliases: BTreeMap<String, usize>,
     next_port: u16,
+    tap: tap::Tap,
     pub(crate) stats: NetStats,
 }
 
@@ -101,7 +104,7 @@ impl Net {
         let listening =
             std::mem::take(&mut self.listening).into_values().flat_map(|listening| listening.waiting);
         let conns = std::mem::take(&mut self.conns).into_values();
-        listening.chain(conns.flat_map(|mut conn| conn.wakers())).collect()
+        listening.chain(conns.flat_map(|mut conn| conn.wakers())).chain(self.tap.reader.take()).collect()
     }
 
     /// A free port on `node`.

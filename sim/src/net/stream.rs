@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 
-use bytes::{Buf, Bytes};
+use bytes::{Buf, Bytes, BytesMut};
 use milena_runtime::io::{AsyncRead, AsyncWrite, ReadBuf};
 use milena_runtime::{Connection, ConnectionSecurity, File, ReadHalf, WriteHalf};
 
@@ -55,6 +55,8 @@ pub(super) struct Pipe {
     pub(super) late_until: u64,
     /// The arrival of FIN, once it was sent.
     pub(super) fin: Option<Option<u64>>,
+    /// The beginning of a frame, if the connection is tapped.
+    pub(super) tapped: BytesMut,
     reader: Option<Waker>,
     writer: Option<Waker>,
 }
@@ -183,6 +185,7 @@ impl Half {
         let len = data.len();
         self.note(state, "send", [len as u64, digest(&data)]);
         state.trace.carries(|| Data::Bytes(data.clone()));
+        state.tap(self.conn, self.side, &data);
         state.net.stats.segments += 1;
         state.net.stats.bytes += len as u64;
         let conn = &state.net.conns[&self.conn];

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use super::{ORACLES, Observation, Oracle, Rot, Rule};
+use super::{ORACLES, Observation, Oracle, Rot, Rule, Stall};
 use crate::fault::Damage;
 use crate::node::Node;
 use crate::plan::Plan;
@@ -33,6 +33,10 @@ pub struct Counts {
     pub epochs: u64,
     /// How often a client got the list of topics.
     pub topics_shown: u64,
+    /// The longest wait of a client whose machine is not broken forever.
+    pub longest_stall: Option<Stall>,
+    /// The wait with the longest part that no fault explains.
+    pub least_explained: Option<Stall>,
     /// Operations of clients.
     pub did: BTreeMap<&'static str, u64>,
     /// How many observations each oracle checked.
@@ -142,6 +146,12 @@ impl Counts {
             Observation::Witness { .. } => self.witnesses += 1,
             Observation::Epochs { .. } | Observation::EpochTold { .. } => self.epochs += 1,
             Observation::Topics { .. } => self.topics_shown += 1,
+            Observation::Waited(stall) => {
+                self.longest_stall =
+                    self.longest_stall.into_iter().chain([*stall]).max_by_key(|one| one.span);
+                self.least_explained =
+                    self.least_explained.into_iter().chain([*stall]).max_by_key(|one| one.unexplained);
+            }
             Observation::Did { what } => *self.did.entry(what).or_default() += 1,
             _ => {}
         }

@@ -1,5 +1,6 @@
 //! The metadata is valid after every record: a leader is in the ISR and not fenced, a partition has a leader if one
-//! is possible, ISR and ELR are disjoint sets of replicas, and partition epochs count the changes (L12, C9, C10).
+//! is possible, ISR and ELR are disjoint sets of replicas, and no fenced broker is in an ISR (L11, L12, C9). Partition
+//! epochs count the changes, and a request that is based on an older one is refused (C10).
 
 use super::observation::OfMetadata;
 use super::{Observation, Oracle, Rule, WITHIN_PROMISES};
@@ -8,8 +9,8 @@ use crate::plan::Plan;
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "metadata-sound",
-    promise: "A partition's leader is valid, and there is one whenever a replica may lead",
-    guarantees: &["L12", "C9", "C10"],
+    promise: "A partition's leader and ISR are valid, there is a leader whenever a replica may lead, and outdated changes are refused",
+    guarantees: &["L11", "L12", "C9", "C10"],
     observes: &["Metadata"],
     holds: WITHIN_PROMISES,
 };
@@ -28,6 +29,15 @@ impl Oracle for MetadataSound {
             Observation::Metadata { what: OfMetadata::State { end, problem: Some(problem) }, .. } => {
                 Err(format!("the metadata log below {end}: {problem}"))
             }
+            Observation::Metadata { what: OfMetadata::LateChange { asked_on, committed }, .. }
+                if asked_on < committed =>
+            {
+                Err(format!(
+                    "C10: an AlterPartition of partition epoch {} was accepted in {}",
+                    asked_on.get(),
+                    committed.get()
+                ))
+            }
             _ => Ok(()),
         }
     }
@@ -35,7 +45,7 @@ impl Oracle for MetadataSound {
 
 #[cfg(test)]
 mod tests {
-    use milena_types::Offset;
+    use milena_types::{Offset, PartitionEpoch};
 
     use super::super::history::*;
     use super::*;
@@ -48,5 +58,15 @@ mod tests {
         };
         assert!(fires(&[state(None)]).is_empty());
         assert_eq!(fires(&[state(Some("C9: t-0 is led by 2, which is fenced"))]), ["metadata-sound"]);
+    }
+
+    #[test]
+    fn an_outdated_change_that_is_accepted_is_reported() {
+        let accepted = |asked_on| Observation::Metadata {
+            process: "n1".to_owned(),
+            what: OfMetadata::LateChange { asked_on: PartitionEpoch(asked_on), committed: PartitionEpoch(4) },
+        };
+        assert!(fires(&[accepted(4)]).is_empty());
+        assert_eq!(fires(&[accepted(3)]), ["metadata-sound"]);
     }
 }

@@ -16,6 +16,8 @@ mod compacted_read;
 mod coordinator_state;
 pub mod core;
 mod cut_in_silence;
+mod delay;
+pub(crate) mod disruptions;
 mod effects_dropped;
 mod exactly_once;
 mod fsync_before_ack;
@@ -44,6 +46,7 @@ mod one_owner;
 mod order;
 mod producer_id;
 mod quorum_back;
+mod quorum_majority;
 mod reborn;
 mod reconciliation;
 mod refusals;
@@ -58,8 +61,11 @@ pub mod table;
 mod topic_lost;
 mod transaction_observation;
 mod trimmed;
+mod vote_kept;
+mod voter_observation;
 mod witness_overclaims;
 
+pub use delay::{Awaited, Stall};
 pub use group_observation::{GroupState, MemberId, OfGroup, OfMember, OfRegister};
 pub use judge::{Counts, Judge};
 pub use observation::{
@@ -69,6 +75,7 @@ pub use observation::{
 pub use reconciliation::{DescribedMember, OfHeartbeats};
 pub use rule::{ALWAYS, Rule, UNLESS_CORRUPTED, UNLESS_DISKS_LOST, WITHIN_PROMISES};
 pub use transaction_observation::{CommittedRead, OfTransaction};
+pub use voter_observation::{Ballot, OfVoter};
 
 use crate::plan::Plan;
 
@@ -127,6 +134,7 @@ oracles! {
     latest_value,
     compacted_read,
     liveness,
+    delay,
     log_start,
     retained,
     reborn,
@@ -136,6 +144,8 @@ oracles! {
     rest_served,
     in_sync,
     one_controller,
+    vote_kept,
+    quorum_majority,
     metadata_agrees,
     metadata_sound,
     aborted_read,
@@ -154,6 +164,8 @@ oracles! {
 pub(crate) fn of_metadata() -> Vec<(Rule, Box<dyn Oracle>)> {
     vec![
         (one_controller::RULE, Box::new(one_controller::OneController::default())),
+        (vote_kept::RULE, Box::new(vote_kept::VoteKept::default())),
+        (quorum_majority::RULE, Box::new(quorum_majority::QuorumMajority::default())),
         (metadata_agrees::RULE, Box::new(metadata_agrees::MetadataAgrees::default())),
         (metadata_sound::RULE, Box::new(metadata_sound::MetadataSound)),
     ]

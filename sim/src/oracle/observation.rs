@@ -5,9 +5,12 @@ use std::fmt;
 use std::time::Duration;
 
 use milena_log::epochs::EpochStart;
-use milena_types::{ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp, TopicId};
+use milena_types::{
+    ErrorCode, LeaderEpoch, NodeId, Offset, PartitionEpoch, ProducerEpoch, ProducerId, Sequence, Timestamp,
+    TopicId,
+};
 
-use super::{MemberId, OfGroup, OfMember, OfRegister, OfTransaction};
+use super::{MemberId, OfGroup, OfMember, OfRegister, OfTransaction, OfVoter, Stall};
 use crate::trace::{digest_of, mix};
 use crate::workload::{COMPACTED, Payload, PlanPartition, RecordId};
 
@@ -173,6 +176,13 @@ pub enum OfMetadata {
         end: Offset,
         /// What is wrong with the metadata.
         problem: Option<String>,
+    },
+    /// The controller accepted an AlterPartition request that arrived late.
+    LateChange {
+        /// The partition epoch in the request.
+        asked_on: PartitionEpoch,
+        /// The committed partition epoch before the request arrived.
+        committed: PartitionEpoch,
     },
 }
 
@@ -402,6 +412,15 @@ pub enum Observation {
         /// What it read or reported.
         what: OfMetadata,
     },
+    /// An event of a replica of the metadata log.
+    Voter {
+        /// Its node.
+        node: NodeId,
+        /// The event.
+        what: OfVoter,
+    },
+    /// A client has waited for the cluster.
+    Waited(Stall),
     /// The state of a partition at one moment, if the leader according to the metadata leads.
     Standing {
         /// The partition.
@@ -575,8 +594,9 @@ impl fmt::Display for Observation {
             }
             Self::Replicas { tp, logs } => write!(f, "batches of {tp}:{}", held(logs)),
             Self::Log { tp, batches } => write!(f, "log {tp}: {} batches", batches.len()),
-            Self::Rotted { tp: Some(tp), rot } => write!(f, "rot in {tp}: {rot:?}"),
-            Self::Rotted { tp: None, rot } => write!(f, "rot in a log of the node's own: {rot:?}"),
+            Self::Rotted { tp, rot } => write!(f, "rot in {}: {rot:?}", log_of(*tp)),
+            Self::Voter { node, what } => write!(f, "voter {node}: {what:?}"),
+            Self::Waited(stall) => write!(f, "stall {stall}"),
             Self::Misdirected => f.write_str("writes go astray"),
             Self::CleanStop { dir, claims, durable } => {
                 write!(f, "stopped clean: {dir} ends at {claims}, its batches at {durable}")
@@ -595,6 +615,11 @@ impl fmt::Display for Observation {
             Self::Settled => f.write_str("all nodes know the leaders"),
         }
     }
+}
+
+/// The name of a log.
+fn log_of(tp: Option<PlanPartition>) -> String {
+    tp.map_or_else(|| "a log of the node's own".to_owned(), |tp| tp.to_string())
 }
 
 /// The result of a search by time.
@@ -654,6 +679,8 @@ impl Observation {
             Observation::Config { .. } => "Config",
             Observation::Quorum { .. } => "Quorum",
             Observation::Metadata { .. } => "Metadata",
+            Observation::Voter { .. } => "Voter",
+            Observation::Waited(_) => "Waited",
             Observation::Standing { .. } => "Standing",
             Observation::Replicas { .. } => "Replicas",
             Observation::Log { .. } => "Log",

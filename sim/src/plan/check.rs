@@ -11,6 +11,8 @@ use crate::workload::{Act, VOTERS};
 
 /// The longest fault phase.
 const SAFETY_MS_MAX: u64 = 3_600_000;
+/// The longest preemption of a task. A longer one would be a fault.
+const PREEMPT_US_MAX: u64 = 1_000;
 /// The most client machines.
 const CLIENTS_MAX: u16 = 64;
 /// The most nodes.
@@ -116,6 +118,7 @@ impl Plan {
         within("disks", self.disks, 1, DISKS_MAX)?;
         within("clients", self.clients, 1, CLIENTS_MAX)?;
         within("yield_percent", self.yield_percent, 0, 100)?;
+        within("preempt_us", self.preempt_us, 0, PREEMPT_US_MAX)?;
         within("window_bytes", self.window_bytes, 1, crate::net::WINDOW)?;
         within("safety_ms", self.safety_ms, 1, SAFETY_MS_MAX)
     }

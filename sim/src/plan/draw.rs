@@ -2,6 +2,8 @@
 //! strong each is. Bugs hide if every fault is always present, and also if all are weak.
 
 use super::groups::with_groups;
+use super::interleaving::with_interleaving;
+use super::outages::{OUTAGES_MS, has_long_outages, with_long_outages};
 use super::spread::spread;
 use super::transactions::with_transactions;
 use super::{Args, Codec, Last, Made, Mode, Plan, Producer, Reader, ReaderKind, Topic};
@@ -28,12 +30,14 @@ const DENSITIES: &[Ratio] = &[Ratio::new(1, 6), Ratio::new(1, 3), Ratio::new(1, 
 
 /// The plan of `seed` with one node.
 pub fn draw(seed: u64) -> Plan {
-    with_transactions(with_groups(draw_of(seed, 1, None)))
+    draw_nodes(seed, 1)
 }
 
 /// The plan of `seed` with this number of nodes.
 pub fn draw_nodes(seed: u64, nodes: u16) -> Plan {
-    if nodes == 1 { draw(seed) } else { with_transactions(with_groups(spread(draw_of(seed, nodes, None)))) }
+    let plan = draw_of(seed, nodes, None);
+    let plan = if nodes == 1 { plan } else { with_long_outages(spread(plan)) };
+    with_transactions(with_groups(with_interleaving(plan)))
 }
 
 /// The plan of `seed` with faults of `families` only, all of which it has. The last restart is also limited to
@@ -57,6 +61,7 @@ fn draw_of(seed: u64, nodes: u16, families: Option<&[String]>) -> Plan {
     let mut chance = Stream::new(seed, Salt::Faults, "plan");
     // several nodes need time to detect that one is gone
     let safety_ms = work.between(3_000, 15_000) * if nodes > 1 { 2 } else { 1 };
+    let safety_ms = if has_long_outages(seed, nodes) { OUTAGES_MS } else { safety_ms };
     let clients = work.between(1, 3) as u16;
     let auto_partitions = config.between(1, PARTITIONS_MAX) as u16;
     let mut knobs: Vec<Args> =
@@ -83,6 +88,7 @@ fn draw_of(seed: u64, nodes: u16, families: Option<&[String]>) -> Plan {
         safety_ms,
         buggify: config.below(3) > 0,
         yield_percent: pick(&mut config, &[0, 5, 25, 60]) as u32,
+        preempt_us: 0,
         window_bytes: window_bytes(seed),
         nodes,
         disks,
@@ -134,7 +140,8 @@ fn knobs(random: &mut Stream, auto_partitions: u16, nodes: u16) -> Args {
         ("queued.max.request.bytes", &[104_857_600, 120_000_000]),
         ("connections.max.idle.ms", &[500, 5_000]),
         ("max.connections", &[40, 100]),
-        ("milena.log.scrub.interval.ms", &[300, 1_000, 5_000]),
+        // frequent scrubbing can take a quarter of the time of a run
+        ("milena.log.scrub.interval.ms", &[300, 1_000, 1_000, 5_000, 5_000, 5_000, 5_000, 5_000]),
     ];
     for (key, values) in edges {
         if random.below(2) == 0 {

@@ -9,6 +9,8 @@ mod draw;
 mod error;
 mod fingerprint;
 mod groups;
+mod interleaving;
+mod outages;
 mod saved;
 mod spread;
 mod text;
@@ -27,7 +29,9 @@ pub(crate) use groups::EXPIRY_JUMP_MS;
 pub use saved::{Broke, SavedPlan};
 
 use crate::fault::{Fault, long_outage};
-use crate::workload::{ALTERED, Act, COMPACTED, GROUPS, GROUPS_TOPIC, PlanPartition, reborn, transaction};
+use crate::workload::{
+    ALTERED, Act, COMPACTED, GROUPS, GROUPS_TOPIC, PlanPartition, is_cleaned_and_deleted, reborn, transaction,
+};
 
 /// The name of the first node, which is the only one in most plans.
 pub const NODE: &str = "n1";
@@ -55,6 +59,8 @@ pub struct Plan {
     pub buggify: bool,
     /// How many of 100 entries into shared state are preceded by a yield.
     pub yield_percent: u32,
+    /// The longest time for which a task is preempted instead of such a yield, in microseconds; 0 for never.
+    pub preempt_us: u64,
     /// The window of a connection: the unread bytes in each direction after which a writer waits.
     pub window_bytes: u32,
     /// The number of nodes.
@@ -246,6 +252,7 @@ impl Default for Plan {
             safety_ms: 3_000,
             buggify: false,
             yield_percent: 0,
+            preempt_us: 0,
             window_bytes: crate::net::WINDOW,
             nodes: 1,
             disks: 1,
@@ -325,6 +332,17 @@ impl Plan {
         Duration::from_millis(self.safety_ms)
     }
 
+    /// The longest time that any start of a node has for the property `key`, which is in milliseconds.
+    pub(crate) fn longest(&self, key: &str, default: Duration) -> Duration {
+        let of_start = |knobs: &Args| knobs.get(key).map_or(default, Duration::from_millis);
+        self.knobs.iter().map(of_start).max().unwrap_or(default)
+    }
+
+    /// `broker.session.timeout.ms`.
+    pub(crate) fn session(&self) -> Duration {
+        self.longest("broker.session.timeout.ms", Duration::from_secs(3))
+    }
+
     /// The name of topic `index`.
     pub fn topic_name(index: u16) -> String {
         match index {
@@ -378,6 +396,7 @@ impl Plan {
             || dir.starts_with(GROUPS_TOPIC)
             || dir.starts_with(transaction::STATE_TOPIC)
             || dir == transaction::KEYED.to_string()
+            || is_cleaned_and_deleted(dir)
             || self.acts.iter().filter_map(reborn).any(is_cleaned)
     }
 

@@ -144,6 +144,7 @@ impl Plan {
             .unless("safety_ms", self.safety_ms, usual.safety_ms)
             .unless("buggify", self.buggify, usual.buggify)
             .unless("yield_percent", self.yield_percent, usual.yield_percent)
+            .unless("preempt_us", self.preempt_us, usual.preempt_us)
             .unless("window_bytes", self.window_bytes, usual.window_bytes)
             .unless("nodes", self.nodes, usual.nodes)
             .unless("disks", self.disks, usual.disks)
@@ -179,6 +180,7 @@ impl Plan {
         self.safety_ms = args.take_or("safety_ms", usual.safety_ms)?;
         self.buggify = args.take_or("buggify", usual.buggify)?;
         self.yield_percent = args.take_or("yield_percent", usual.yield_percent)?;
+        self.preempt_us = args.take_or("preempt_us", usual.preempt_us)?;
         self.window_bytes = args.take_or("window_bytes", usual.window_bytes)?;
         self.nodes = args.take_or("nodes", usual.nodes)?;
         self.disks = args.take_or("disks", usual.disks)?;
@@ -191,6 +193,7 @@ impl Plan {
             "safety_ms",
             "buggify",
             "yield_percent",
+            "preempt_us",
             "window_bytes",
             "nodes",
             "disks",

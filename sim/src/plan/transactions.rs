@@ -1,9 +1,11 @@
 //! The transactions of a seed: the lives of their producers, and the settings of coordinators. All of it has one random
 //! stream and is added to a complete plan, so that other seeds stay as they are.
 
+use std::time::Duration;
+
 use super::{Args, Plan};
 use crate::entropy::{Ratio, Salt, Stream};
-use crate::workload::transaction::{PARTITIONS, PRODUCER, REQUESTS, RESEND, SETUP, STATE};
+use crate::workload::transaction::{LAST_TIMEOUT, PARTITIONS, PRODUCER, REQUESTS, RESEND, SETUP, STATE};
 use crate::workload::{Act, GROUPS, PlanPartition, Work};
 
 /// How many of the seeds without consumer groups have transactions. With both, a run would take too long.
@@ -17,6 +19,12 @@ impl Plan {
     /// Whether the topics for transactions are created, and checked at the end.
     pub(crate) fn has_transactions(&self) -> bool {
         self.acts.iter().any(|act| act.kind == SETUP)
+    }
+
+    /// The longest timeout of a transaction, including those of the final checks.
+    pub(crate) fn transaction_timeout(&self) -> Duration {
+        let timeouts = self.acts.iter().filter_map(|act| act.args.get("timeout_ms").ok());
+        timeouts.map(Duration::from_millis).fold(LAST_TIMEOUT, Duration::max)
     }
 
     /// The partitions that transactions need, with those of coordinators.

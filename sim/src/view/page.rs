@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use super::cause::is_told;
 use super::{Layer, View};
+use crate::oracle::Stall;
 use crate::run::RunResult;
 
 /// The most events on a page, so that browsers stay fast.
@@ -29,6 +30,8 @@ pub struct About {
     pub events: u64,
     /// The duration in virtual time.
     pub simulated_ns: u64,
+    /// The longest wait of a client, if waits were measured.
+    pub stall: Option<Stall>,
 }
 
 impl About {
@@ -42,6 +45,7 @@ impl About {
             hash: result.hash,
             events: result.events,
             simulated_ns: u64::try_from(result.simulated.as_nanos()).unwrap_or(u64::MAX),
+            stall: None,
         }
     }
 }
@@ -93,11 +97,15 @@ fn data(view: &View, about: &About) -> Value {
         columns.push(view, *index, &nearest);
     }
     let simulated_us = about.simulated_ns / 1_000;
+    let stall = about.stall.map(|stall| {
+        let (from, to) = (stall.from.as_micros() as u64, (stall.from + stall.span).as_micros() as u64);
+        json!({ "from": from, "to": to, "text": stall.to_string() })
+    });
     json!({
         "about": {
             "title": about.title, "plan": about.plan, "commit": about.commit, "broken": about.broken,
             "hash": format!("{:016x}", about.hash), "events": about.events, "simulated": simulated_us,
-            "left_out": reported.len() - kept.len(),
+            "left_out": reported.len() - kept.len(), "stall": stall,
         },
         "nodes": columns.nodes.in_order(), "kinds": columns.kinds.in_order(), "subjects": columns.subjects.in_order(),
         "layers": Layer::ALL.map(|layer| layer.to_string()),

@@ -13,7 +13,8 @@ use super::{Act, GROUP_MEMBER, Payload, PlanPartition, client};
 use crate::campaign::{MemberKey, RunContext};
 use crate::entropy::{Salt, Stream};
 use crate::node::{Node, start};
-use crate::oracle::{MemberId, Observation, OfMember};
+use crate::oracle::disruptions::Scope;
+use crate::oracle::{Awaited, MemberId, Observation, OfMember};
 use crate::plan::{Args, Plan};
 
 /// How often a member looks whether it must end.
@@ -143,6 +144,7 @@ pub(crate) async fn live(context: RunContext, plan: MemberPlan) {
         return;
     }
     let number = context.members.begin(plan.key, &machine);
+    context.disrupt(Scope::Groups, Duration::ZERO);
     let until = plan.life.map(|life| world.now() + life);
     let (shared, own) = (context.clone(), plan.clone());
     machine.boot(start(move |runtime| {
@@ -155,6 +157,8 @@ pub(crate) async fn live(context: RunContext, plan: MemberPlan) {
     if context.cluster.is_healed() || machine.incarnation() != incarnation || !machine.is_up() {
         return;
     }
+    // the group waits for a member that is gone until its session ends
+    context.disrupt(Scope::Groups, plan.session);
     match plan.end.as_str() {
         "kill" => machine.kill(),
         "power" => machine.power_loss(),
@@ -173,6 +177,8 @@ struct Member {
     /// When it closes or drops its consumer.
     until: Option<Duration>,
     random: Stream,
+    /// Since when it waits for its partitions.
+    rebalances_since: Option<Duration>,
 }
 
 /// Whether the application goes on.
@@ -195,7 +201,16 @@ impl Member {
         let random = Stream::new(seed, Salt::Workload, &format!("{} {number}", plan.machine()));
         let id = MemberId { group: plan.key.group, process: number, instance: plan.instance };
         let leaves = ["close", "drop"].contains(&plan.end.as_str());
-        Member { context, runtime, node, id, plan, until: until.filter(|_| leaves), random }
+        let rebalances_since = Some(context.cluster.world.now());
+        Member { context, runtime, node, id, plan, until: until.filter(|_| leaves), random, rebalances_since }
+    }
+
+    /// Reports how long it has waited for its partitions, if it has.
+    fn rebalanced(&mut self) {
+        if let Some(since) = self.rebalances_since.take() {
+            let what = Awaited::Rebalance(self.plan.session * SESSIONS_BUSY);
+            self.context.waited(&self.node, what, since, REQUEST);
+        }
     }
 
     fn report(&self, what: OfMember) {
@@ -225,6 +240,7 @@ impl Member {
                 break;
             }
         }
+        self.rebalanced();
         if self.plan.end == "drop" && !self.context.members.must_end() {
             drop(consumer);
             self.runtime.sleep(AFTER_DROP).await;
@@ -268,18 +284,29 @@ impl Member {
         }
         let busy = self.context.members.busy_until(self.plan.key).saturating_sub(world.now());
         if !busy.is_zero() {
+            self.context.disrupt(Scope::Groups, busy);
             self.runtime.sleep(busy).await;
         }
     }
 
-    fn changed(&self, all: &[TopicPartition], what: fn(Vec<PlanPartition>) -> OfMember) -> Next {
-        self.report(what(all.iter().filter_map(plan_partition).collect()));
+    fn changed(&mut self, all: &[TopicPartition], what: fn(Vec<PlanPartition>) -> OfMember) -> Next {
+        let what = what(all.iter().filter_map(plan_partition).collect());
+        match what {
+            OfMember::Assigned(_) => self.rebalanced(),
+            // with KIP-848 no assignment needs to follow
+            OfMember::Revoked(_) if !self.plan.is_classic() => {}
+            _ => drop(self.rebalances_since.get_or_insert(self.context.cluster.world.now())),
+        }
+        self.report(what);
         self.context.members.changed(self.id.group);
         Next::GoesOn
     }
 
     async fn commit(&self, consumer: &Consumer) -> Next {
-        match consumer.commit().await {
+        let sent = self.context.cluster.world.now();
+        let result = consumer.commit().await;
+        self.context.waited(&self.node, Awaited::Commit, sent, REQUEST);
+        match result {
             Ok(()) => Next::GoesOn,
             Err(error) => self.failed(&error).await,
         }

@@ -23,8 +23,8 @@ pub(crate) use group_state::{replayed, told};
 pub(crate) use member::{MemberPlan, live};
 pub(crate) use operation::{
     ALTERED, COMMIT_OFFSETS, COMPACT_GROUPS, COMPACTED, DISTURB_MEMBER, GROUP_MEMBER, HEARTBEATS, REASSIGN,
-    RECREATED_TOPICS, Register, UNUSED_TOPICS, VOTERS, read_back, read_lives, reborn, register_groups,
-    retention_ms, show_configs,
+    RECREATED_TOPICS, Register, UNUSED_TOPICS, VOTERS, VoterOperator, is_cleaned_and_deleted, read_back,
+    read_lives, reborn, register_groups, retention_ms, show_configs,
 };
 pub use operation::{Act, OPERATIONS, Operation, Work};
 pub(crate) use partitions::{

@@ -1,7 +1,6 @@
 //! After the repair: sends a new record to every partition, reads everything, and reports the files to the judge.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use bytes::Bytes;
 use milena_batch::{Batch, Codecs, Limits};
@@ -28,8 +27,8 @@ pub(crate) async fn probe(context: RunContext, runtime: Runtime, round: u16, par
     let plan = context.cluster.plan();
     let mut own = plan.producers.first().cloned().unwrap_or_default();
     (own.mode, own.codec, own.in_flight, own.delivery_ms, own.request_ms) =
-        (Mode::Idempotent, Codec::None, 5, 30_000, 5_000);
-    let client = client(&context, &runtime, "probe", Duration::from_secs(5));
+        (Mode::Idempotent, Codec::None, 5, 30_000, produce::PROBE_REQUEST.as_millis() as u64);
+    let client = client(&context, &runtime, "probe", produce::PROBE_REQUEST);
     let producer = Producer::new(&client, produce::config(&own));
     for (number, tp) in (0..).zip(partitions) {
         let record = RecordId { producer: plan.probe(round), number };

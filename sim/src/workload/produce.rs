@@ -13,6 +13,9 @@ use crate::entropy::{Salt, Stream};
 use crate::oracle::Observation;
 use crate::plan::{self, Codec, Mode};
 
+/// The time limit of a request with a new record after the repair.
+pub(super) const PROBE_REQUEST: Duration = Duration::from_secs(5);
+
 /// Runs producer `index` of the plan on the machine of `runtime`.
 pub(crate) async fn produce(context: RunContext, runtime: Runtime, index: u16) {
     let plan = context.cluster.plan();
@@ -52,6 +55,7 @@ pub(super) async fn send(
     let value = ProducerRecord::new(tp.topic(), payload.encode(filler)).partition(tp.index());
     match producer.send(value).await {
         Err(error) => {
+            waited(context, payload, sent, false);
             context.judge.observe(&node, &Observation::Failed { record, reason: error.to_string() })
         }
         Ok(delivery) => {
@@ -70,7 +74,9 @@ async fn outcome(
     delivery: Delivery,
 ) {
     let Payload { record, tp } = payload;
-    let seen = match delivery.await {
+    let result = delivery.await;
+    waited(&context, payload, sent, result.is_ok());
+    let seen = match result {
         Err(error) => Observation::Failed { record, reason: error.to_string() },
         // the result does not matter without a promise
         Ok(_) if has_no_promise(&context, record.producer) => {
@@ -84,6 +90,16 @@ async fn outcome(
     };
     context.judge.observe(&node, &seen);
     context.progress.answered(record.producer);
+}
+
+/// Reports how long a record with acks=all has waited for its result.
+fn waited(context: &RunContext, Payload { record, tp }: Payload, sent: Duration, is_acknowledged: bool) {
+    let timeout = match context.cluster.plan().producers.get(usize::from(record.producer)) {
+        Some(own) if matches!(own.mode, Mode::Leader | Mode::NoAcks) => return,
+        Some(own) => Duration::from_millis(own.request_ms),
+        None => PROBE_REQUEST,
+    };
+    context.record_waited((record.producer, tp), sent, is_acknowledged, timeout);
 }
 
 /// Whether records of `producer` have no promise: with acks=0, or with acks=1 and several nodes.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use milena_probe::always;
-use milena_quorum::{Endpoint, Leadership, NotLeader, ReplicaKey, Request, SnapshotId};
+use milena_quorum::{Endpoint, Leadership, NotLeader, ReplicaKey, Request, SnapshotId, Voters};
 use milena_runtime::Disk;
 use milena_runtime::sync::{mpsc, oneshot};
 use milena_types::{ErrorCode, HighWatermark, Instant, LeaderEpoch, NodeId, Offset, Timestamp};
@@ -119,7 +119,12 @@ impl MetaLog {
 
     /// The `kraft.version` in force here, committed or not.
     pub fn kraft_version(&self) -> i16 {
-        self.published.read_now(|state| state.quorum.kraft_version)
+        self.published.read_now(|state| state.quorum.voters.as_ref().map_or(0, |voters| voters.kraft_version))
+    }
+
+    /// The voters in force here, committed or not. `None` until the log has started.
+    pub fn voters(&self) -> Option<Voters> {
+        self.published.read_now(|state| state.quorum.voters.clone())
     }
 
     /// Appends the records of one decision in `epoch`, atomically, and returns the offset of the last one.

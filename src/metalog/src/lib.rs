@@ -68,4 +68,5 @@ pub use subscription::{MetaEvent, MetaSubscription};
 
 pub use milena_quorum::{
     Endpoint, InvalidVoters, Leadership, NotLeader, ReplicaKey, SnapshotId, Timeouts, Voter, VoterSet,
+    Voters, VotersOrigin,
 };

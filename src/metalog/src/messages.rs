@@ -106,17 +106,17 @@ impl Driver {
     /// Publishes the quorum information if it has changed.
     pub(crate) async fn publish_quorum_info(&mut self) {
         let quorum = &self.quorum;
-        let kraft_version = quorum.voters().kraft_version;
+        let voters = quorum.voters();
         let leader_endpoints = quorum.leader_endpoints();
         let high_watermark = quorum.known_high_watermark();
         let predecessor = quorum.predecessor();
         let known = &self.messages.quorum_info;
         let is_known = known.leader_endpoints == leader_endpoints && known.high_watermark == high_watermark;
-        if is_known && known.kraft_version == kraft_version && known.predecessor == predecessor {
+        if is_known && known.voters.as_ref() == Some(voters) && known.predecessor == predecessor {
             return;
         }
         let leader_endpoints = leader_endpoints.to_vec();
-        let info = QuorumInfo { leader_endpoints, high_watermark, kraft_version, predecessor };
+        let info = QuorumInfo { leader_endpoints, high_watermark, voters: Some(voters.clone()), predecessor };
         self.messages.quorum_info = info.clone();
         self.published.change(|state| state.quorum = info).await;
     }

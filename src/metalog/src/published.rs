@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use milena_log::LogView;
 use milena_probe::always;
-use milena_quorum::{Endpoint, Leadership, SnapshotId};
+use milena_quorum::{Endpoint, Leadership, SnapshotId, Voters};
 use milena_runtime::{Runtime, Shared, Signal};
 use milena_types::{HighWatermark, Instant, NodeId, Offset};
 
@@ -18,8 +18,8 @@ pub(crate) struct QuorumInfo {
     pub(crate) leader_endpoints: Vec<Endpoint>,
     /// The newest known high watermark. The local log may end earlier.
     pub(crate) high_watermark: Option<HighWatermark>,
-    /// The `kraft.version` in force.
-    pub(crate) kraft_version: i16,
+    /// The voters and the `kraft.version` in force. `None` before the core has started.
+    pub(crate) voters: Option<Voters>,
     /// While this node leads: the previous leader that it followed, if any, and since when that node is
     /// silent.
     pub(crate) predecessor: Option<(NodeId, Instant)>,

@@ -109,6 +109,10 @@ for (let i = 0; i < N; i++) {
 }
 messages.sort((a, b) => D.t[a[0]] - D.t[b[0]]);
 const messageMax = messages.reduce((m, [a, b]) => Math.max(m, D.t[b] - D.t[a]), 0);
+if (D.about.stall) {
+  faults.push({ ...D.about.stall, label: 'longest stall', at: -1, color: C.amber });
+  faults.sort((a, b) => a.from - b.from);
+}
 // bands in as few rows as do not overlap, four at most
 const rowEnds = [];
 for (const f of faults) {
@@ -275,9 +279,10 @@ function drawFaults(l) {
   for (const f of faults) {
     const a = Math.max(x(f.from), GUTTER - 20), b = Math.min(Math.max(x(f.to), x(f.from) + 4), width + 20), y = l.y + 5 + f.row * 17;
     if (b < GUTTER || a > width) continue;
-    g.fillStyle = '#b3322a1f'; g.fillRect(a, y, b - a, 15);
-    g.fillStyle = C.red; g.fillRect(Math.max(a, GUTTER), y, 2, 15);
-    g.fillStyle = '#b3322a0b'; g.fillRect(a, l.y + l.h, b - a, height - l.y - l.h);
+    const color = f.color ?? C.red;
+    g.fillStyle = color + '1f'; g.fillRect(a, y, b - a, 15);
+    g.fillStyle = color; g.fillRect(Math.max(a, GUTTER), y, 2, 15);
+    g.fillStyle = color + '0b'; g.fillRect(a, l.y + l.h, b - a, height - l.y - l.h);
     const room = nextInRow(f) - a - 8;
     if (room > 24) { g.fillStyle = '#7c241d'; g.fillText(clip(f.label, room), Math.max(a, GUTTER) + 6, y + 11.5); }
   }
@@ -687,6 +692,7 @@ $('title').textContent = A.title;
 $('verdict').textContent = A.broken ? 'broken' : 'nothing was broken';
 $('verdict').className = A.broken ? 'bad' : 'good';
 $('facts').innerHTML = `commit <code>${esc(A.commit)}</code> &nbsp; ${span(A.simulated)} simulated &nbsp; ${A.events.toLocaleString('en')} events, ${N.toLocaleString('en')} shown${A.left_out ? ` (${A.left_out.toLocaleString('en')} of the beginning left out)` : ''} &nbsp; hash <code>${A.hash}</code>`;
+$('stall').textContent = A.stall ? `longest stall: ${A.stall.text}` : '';
 $('broken').textContent = A.broken ?? '';
 $('plan').textContent = A.plan;
 toggles(); resize(); recall(); quiet = false;

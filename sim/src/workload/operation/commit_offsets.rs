@@ -20,7 +20,7 @@ use milena_wire::messages::offset_fetch_request::{
 use super::Operation;
 use crate::campaign::RunContext;
 use crate::entropy::{Salt, Stream};
-use crate::oracle::{Observation, OfRegister};
+use crate::oracle::{Awaited, Observation, OfRegister};
 use crate::plan::Plan;
 use crate::workload::{PlanPartition, client};
 
@@ -115,7 +115,9 @@ impl Register {
             ..Default::default()
         };
         self.report(OfRegister::Sent { offset });
+        let (cluster, sent) = (&self.context.cluster, self.context.cluster.world.now());
         let reply = connection.call_at(LAST_WITH_NAMES, &request).await;
+        self.context.waited(&cluster.client(self.context.client), Awaited::Commit, sent, REQUEST);
         let code = reply.ok().and_then(|reply| Some(reply.topics.first()?.partitions.first()?.error_code));
         match code {
             Some(code) if code == ErrorCode::None.code() => self.report(OfRegister::Acked { offset }),

@@ -165,11 +165,14 @@ async fn send(
         let value = record.value.take();
         record.headers.push(Header { key: Bytes::from_static(b"id"), value });
     }
-    context.observe(&Observation::KeyedSent { number, key, is_tombstone, at: context.cluster.world.now() });
+    let at = context.cluster.world.now();
+    context.observe(&Observation::KeyedSent { number, key, is_tombstone, at });
     let Ok(delivery) = producer.send(record).await else { return };
     let context = context.clone();
     drop(runtime.spawn(Lane::Data, "keyed-delivery", async move {
-        if let Some(offset) = delivery.await.ok().and_then(|delivered| delivered.offset) {
+        let result = delivery.await;
+        context.record_waited((SENDER, COMPACTED), at, result.is_ok(), REQUEST);
+        if let Some(offset) = result.ok().and_then(|delivered| delivered.offset) {
             context.observe(&Observation::KeyedAcked { number, offset });
         }
     }));

@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use super::Operation;
 use crate::campaign::{MemberKey, RunContext};
+use crate::fault::impact::RETRANSMISSION;
 use crate::node::Node;
 use crate::oracle::Observation;
+use crate::oracle::disruptions::Scope;
 use crate::plan::Args;
 
 /// The operation's name.
@@ -39,6 +41,7 @@ async fn disturb(context: &RunContext, args: &Args) {
     let until = world.now() + Duration::from_micros(number("us"));
     let how: String = args.get("how").unwrap_or_default();
     context.observe(&Observation::Did { what: NAME });
+    context.disrupt(Scope::Groups, until - world.now() + RETRANSMISSION);
     match how.as_str() {
         "busy" => return context.members.keep_busy(member, until),
         "frozen" => machine.pause(),

@@ -8,6 +8,7 @@ mod compact;
 mod compact_groups;
 mod create_topic;
 mod crowd;
+mod delete_cleaned;
 mod delete_records;
 mod disturb_member;
 mod drip;
@@ -32,13 +33,14 @@ pub(crate) use commit_offsets::{NAME as COMMIT_OFFSETS, Register, register_group
 pub(crate) use compact::{COMPACTED, read_back, retention_ms};
 pub(crate) use compact_groups::NAME as COMPACT_GROUPS;
 pub(crate) use create_topic::UNUSED_TOPICS;
+pub(crate) use delete_cleaned::is_cleaned_and_deleted;
 pub(crate) use disturb_member::NAME as DISTURB_MEMBER;
 pub(crate) use group_member::NAME as GROUP_MEMBER;
 pub(crate) use heartbeats::NAME as HEARTBEATS;
 use milena_runtime::{BoxFuture, Runtime};
 pub(crate) use reassign::NAME as REASSIGN;
 pub(crate) use recreate_topic::{RECREATED_TOPICS, read_lives, reborn};
-pub(crate) use voters::NAME as VOTERS;
+pub(crate) use voters::{NAME as VOTERS, Operator as VoterOperator};
 
 use crate::campaign::RunContext;
 use crate::entropy::Stream;
@@ -77,6 +79,7 @@ operations! {
     compact_groups,
     create_topic,
     crowd,
+    delete_cleaned,
     delete_records,
     disturb_member,
     drip,

@@ -54,10 +54,7 @@ pub(super) const OPERATION: Operation = Operation {
         Box::pin(async move {
             let number = |key| args.get::<u64>(key).unwrap_or(1);
             let topic = RECREATED_TOPICS + number("number") as u16;
-            let client = client(&context, &runtime, "reborn", REQUEST);
-            let (producer, is_compacted) = (ProducerId(-1), args.get("compacted") == Ok(1));
-            let mut work =
-                Reborn { context, runtime, client, topic, is_compacted, producer, old: None, sent: 0 };
+            let mut work = Reborn::new(&context, &runtime, topic, args.get("compacted") == Ok(1));
             // it ends early with the run
             let _ = work.live(number("lives"), number("batches"), number("pause_us")).await;
         })
@@ -65,9 +62,10 @@ pub(super) const OPERATION: Operation = Operation {
 };
 
 /// The run is over.
-struct RunEnded;
+pub(super) struct RunEnded;
 
-struct Reborn {
+/// The client of all topics with one name.
+pub(super) struct Reborn {
     context: RunContext,
     runtime: Runtime,
     client: Client,
@@ -82,6 +80,12 @@ struct Reborn {
 }
 
 impl Reborn {
+    pub(super) fn new(context: &RunContext, runtime: &Runtime, topic: u16, is_compacted: bool) -> Reborn {
+        let client = client(context, runtime, "reborn", REQUEST);
+        let (context, runtime, producer) = (context.clone(), runtime.clone(), ProducerId(-1));
+        Reborn { context, runtime, client, topic, is_compacted, producer, old: None, sent: 0 }
+    }
+
     async fn live(&mut self, lives: u64, batches: u64, pause_us: u64) -> Result<(), RunEnded> {
         self.init_producer_id().await?;
         for life in 0..lives {
@@ -98,7 +102,6 @@ impl Reborn {
             }
             if life + 1 < lives {
                 self.delete(id).await?;
-                self.old = Some(id);
             }
         }
         Ok(())
@@ -117,7 +120,7 @@ impl Reborn {
         self.context.observe(&Observation::Reborn { id, asked, what });
     }
 
-    async fn init_producer_id(&mut self) -> Result<(), RunEnded> {
+    pub(super) async fn init_producer_id(&mut self) -> Result<(), RunEnded> {
         let request = InitProducerIdRequest {
             transactional_id: None,
             transaction_timeout_ms: 60_000,
@@ -137,13 +140,15 @@ impl Reborn {
     }
 
     /// Creates the topic, which must have a new id.
-    async fn make(&self) -> Result<TopicId, RunEnded> {
+    pub(super) async fn make(&self) -> Result<TopicId, RunEnded> {
         let name = Plan::topic_name(self.topic);
         let topic = TopicName::new(&name).expect("a plan's topics have legal names");
         let mut new = NewTopic::new(&name, 1, BROKERS_CHOICE);
         if self.is_compacted {
             let often = [
-                ("cleanup.policy", "compact"),
+                // with `delete`, records can be deleted by request; retention by time would meet jumps of the clock
+                ("cleanup.policy", "compact,delete"),
+                ("retention.ms", "-1"),
                 ("internal.segment.bytes", "300"),
                 ("min.cleanable.dirty.ratio", "0"),
             ];
@@ -169,7 +174,7 @@ impl Reborn {
     }
 
     /// Writes one record, with retries until it is acknowledged.
-    async fn write(&mut self, id: TopicId, sequence: i32) -> Result<(), RunEnded> {
+    pub(super) async fn write(&mut self, id: TopicId, sequence: i32) -> Result<(), RunEnded> {
         let record = RecordId { producer: self.topic, number: self.sent };
         self.sent += 1;
         self.report(id, self.context.judge.tick(), OfId::Sent(record));
@@ -217,7 +222,7 @@ impl Reborn {
     }
 
     /// Reads all records of a topic id.
-    async fn read(&self, id: TopicId) {
+    pub(super) async fn read(&self, id: TopicId) {
         let partition = FetchPartition {
             current_leader_epoch: -1,
             partition_max_bytes: FETCH_BYTES,
@@ -255,7 +260,7 @@ impl Reborn {
         }
     }
 
-    async fn delete(&self, id: TopicId) -> Result<(), RunEnded> {
+    pub(super) async fn delete(&mut self, id: TopicId) -> Result<(), RunEnded> {
         let topic = DeleteTopicState { topic_id: id, ..Default::default() };
         let timeout_ms = REQUEST.as_millis() as i32;
         let request = DeleteTopicsRequest { topics: vec![topic], timeout_ms, ..Default::default() };
@@ -268,6 +273,7 @@ impl Reborn {
             // the id is unknown if an earlier attempt without a reply deleted it
             if matches!(code, Some(ErrorCode::None | ErrorCode::UnknownTopicId)) {
                 self.report(id, self.context.judge.tick(), OfId::Deleted);
+                self.old = Some(id);
                 return Ok(());
             }
         }

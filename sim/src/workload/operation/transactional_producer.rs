@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use super::Operation;
 use crate::campaign::RunContext;
+use crate::fault::impact::RETRANSMISSION;
 use crate::node::Node;
+use crate::oracle::disruptions::Scope;
 use crate::workload::transaction::PRODUCER;
 use crate::workload::transaction::application::{Application, config};
 
@@ -48,6 +50,7 @@ async fn disturb(context: &RunContext, machine: &Node, how: &str) {
             world.link(machine, &member.node, |link| link.blocked = blocked);
         }
     };
+    context.disrupt(Scope::Machine(machine.index()), AWAY + RETRANSMISSION);
     match how {
         "kill" => machine.kill(),
         "power" => machine.power_loss(),

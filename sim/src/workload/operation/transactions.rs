@@ -6,7 +6,7 @@ use milena_runtime::Lane;
 use milena_types::Offset;
 
 use super::Operation;
-use crate::oracle::OfTransaction;
+use crate::oracle::{Awaited, OfTransaction};
 use crate::workload::transaction::{AGAIN, Actor, INPUT, KEYED, OUTPUT, PARTITIONS, SETUP, STATE_TOPIC};
 use crate::workload::{GROUPS_TOPIC, PlanPartition};
 
@@ -63,11 +63,22 @@ pub(super) const OPERATION: Operation = Operation {
 /// Follows the end of a partition, and sometimes reads from an earlier offset, which may be inside a transaction.
 async fn follow(actor: Actor, tp: PlanPartition) {
     let (topic, mut position) = (tp.topic(), Offset::ZERO);
+    let (world, timeout) = (&actor.context.cluster.world, actor.context.cluster.plan().transaction_timeout());
+    // the highest last stable offset, and since when it is known to hold back records
+    let (mut stable, mut open_since) = (Offset::ZERO, None);
     while !actor.context.progress.readers_end() {
         let earlier = Offset(actor.runtime.random_below(position.get() as u64 + 1) as i64);
         let from = if actor.one_in(3) { earlier } else { position };
+        let sent = world.now();
         if let Ok(read) = actor.read(tp, from, if actor.one_in(3) { 200 } else { 10_000 }).await {
             position = position.max(read.next);
+            if read.stable > stable {
+                (stable, open_since) = (read.stable, None);
+            }
+            // a late reply says nothing about now
+            if read.stable == stable && stable < read.high_watermark && world.now() - sent < AGAIN {
+                actor.waited(Awaited::StableOffset(tp, timeout), *open_since.get_or_insert(world.now()));
+            }
             actor.report(OfTransaction::Read(read));
         }
         let asked = actor.context.judge.tick();

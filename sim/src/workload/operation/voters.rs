@@ -54,7 +54,9 @@ pub(super) const OPERATION: Operation = Operation {
                 return;
             }
             context.observe(&Observation::Did { what: "voters" });
-            if !operator.remove(id).await {
+            // after a single try, a removal that is truncated is not repeated
+            let tries = if args.get::<u64>("away_us").unwrap_or(0).is_multiple_of(3) { 1 } else { TRIES };
+            if !operator.remove(id, tries).await {
                 return;
             }
             context.observe(&Observation::Did { what: "voters: one less" });
@@ -66,9 +68,10 @@ pub(super) const OPERATION: Operation = Operation {
     },
 };
 
-struct Operator {
-    client: Client,
-    runtime: Runtime,
+/// Sends the requests of an operator.
+pub(crate) struct Operator {
+    pub(crate) client: Client,
+    pub(crate) runtime: Runtime,
 }
 
 impl Operator {
@@ -77,7 +80,8 @@ impl Operator {
         self.client.any_connection().await.ok()?.call(request).await.ok()
     }
 
-    async fn raise(&self) -> bool {
+    /// Raises `kraft.version` to 1. Returns whether that is known to be done.
+    pub(crate) async fn raise(&self) -> bool {
         let feature = Str::from("kraft.version");
         let update =
             FeatureUpdateKey { feature, max_version_level: 1, upgrade_type: 1, ..Default::default() };
@@ -105,8 +109,8 @@ impl Operator {
     }
 
     /// Removes `id` from the voters. Returns whether it may have been removed by this request.
-    async fn remove(&self, id: i32) -> bool {
-        for _ in 0..TRIES {
+    pub(crate) async fn remove(&self, id: i32, tries: u32) -> bool {
+        for _ in 0..tries {
             if let Some(reported) = self.describe().await {
                 let voter = reported.current_voters.iter().find(|voter| voter.replica_id == id);
                 // another operator removed it, or it is the last voter
@@ -127,7 +131,7 @@ impl Operator {
     }
 
     /// Retries as long as the run lasts, since the quorum may lose its majority at the next fault otherwise.
-    async fn add(&self, id: i32) -> bool {
+    pub(crate) async fn add(&self, id: i32) -> bool {
         loop {
             if let Some(reported) = self.describe().await {
                 if reported.current_voters.iter().any(|voter| voter.replica_id == id) {

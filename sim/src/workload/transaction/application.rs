@@ -60,14 +60,14 @@ impl Application {
 
     async fn run(self, actor: Actor) {
         let mut producer = loop {
-            match TransactionalProducer::init(&actor.client, self.config.clone()).await {
+            match actor.timed(TransactionalProducer::init(&actor.client, self.config.clone())).await {
                 Ok(producer) => break producer,
                 Err(_) => actor.runtime.sleep(AGAIN).await,
             }
         };
         let mut consumer = self.processes.then(|| consumer(&actor));
         while self.processes || !actor.is_over() {
-            let transaction = match producer.begin().await {
+            let transaction = match actor.timed(producer.begin()).await {
                 Ok(transaction) => transaction,
                 Err(TransactionError::Fenced { .. }) => return actor.did("transactional-producer: fenced"),
                 Err(_) => {
@@ -111,10 +111,10 @@ impl Application {
         actor.pause(self.pause_us).await;
         match actor.runtime.random_below(10) {
             0 => drop(transaction),
-            1 => transaction.abort().await?,
+            1 => actor.timed(transaction.abort()).await?,
             _ => {
                 actor.report(OfTransaction::Committing(number));
-                transaction.commit().await?;
+                actor.timed(transaction.commit()).await?;
                 actor.report(OfTransaction::Committed(number));
                 actor.did(if self.processes { "transactional-producer: processed" } else { PRODUCER });
             }

@@ -14,7 +14,7 @@ use milena_types::{ErrorCode, Offset, TopicPartition, internal_topics};
 use super::{BROKERS_CHOICE, PlanPartition, client};
 use crate::campaign::RunContext;
 use crate::node::Node;
-use crate::oracle::{CommittedRead, Observation, OfTransaction};
+use crate::oracle::{Awaited, CommittedRead, Observation, OfTransaction};
 
 /// The names of the operations.
 pub(crate) const SETUP: &str = "transactions";
@@ -34,6 +34,8 @@ pub(crate) const PARTITIONS: [PlanPartition; 4] = [INPUT[0], INPUT[1], OUTPUT, K
 
 /// How long to wait before a retry.
 pub(crate) const AGAIN: Duration = Duration::from_millis(100);
+/// The timeout of the transactions of the final checks.
+pub(crate) const LAST_TIMEOUT: Duration = Duration::from_secs(5);
 /// The time limit of a request.
 const REQUEST: Duration = Duration::from_secs(2);
 /// The number of keys of each actor.
@@ -68,6 +70,19 @@ impl Actor {
 
     pub(crate) fn did(&self, what: &'static str) {
         self.context.judge.observe(&self.machine, &Observation::Did { what });
+    }
+
+    /// Reports that it has waited for `what` from `from` until now.
+    pub(crate) fn waited(&self, what: Awaited, from: Duration) {
+        self.context.waited(&self.machine, what, from, REQUEST);
+    }
+
+    /// Runs a step of a transaction, and reports how long it took.
+    pub(crate) async fn timed<T>(&self, step: impl Future<Output = T>) -> T {
+        let from = self.context.cluster.world.now();
+        let result = step.await;
+        self.waited(Awaited::Transaction, from);
+        result
     }
 
     /// Whether producers must stop.

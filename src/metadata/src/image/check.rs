@@ -30,6 +30,7 @@ impl Image {
                 let place = format!("{}-{index}", topic.name);
                 check_replicas(&place, partition)?;
                 self.check_leader(&place, partition)?;
+                self.check_in_sync(&place, partition)?;
                 self.check_eligible(&place, topic, partition)?;
             }
         }
@@ -91,6 +92,16 @@ impl Image {
         let fenced = self.broker(leader).is_none_or(|broker| broker.fenced);
         hold!(!fenced, "C9: {place} is led by {leader}, which is fenced");
         hold!(partition.isr.contains(&leader), "L12: {place} is led by {leader} outside its ISR");
+        Ok(())
+    }
+
+    /// L11: a broker that is fenced or shutting down is in no ISR (KIP-841). Without the ELR, the ISR of a
+    /// partition without a leader keeps its last members.
+    fn check_in_sync(&self, place: &str, partition: &Partition) -> Result<(), String> {
+        let inactive = partition.isr.iter().find(|replica| !self.is_active(**replica));
+        if let (Some(replica), Some(_)) = (inactive, partition.leader) {
+            return Err(format!("L11: {replica} is fenced or shutting down, and in the ISR of {place}"));
+        }
         Ok(())
     }
 

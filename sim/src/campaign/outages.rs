@@ -1,0 +1,234 @@
+//! Watches which nodes and links are out, and notes for how long that explains stalls of clients. It also reports a leader
+//! of the metadata quorum that no majority reaches.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use milena_metadata::{Image, Partition};
+use milena_types::NodeId;
+
+use super::{Cluster, RunContext};
+use crate::fault::impact::RETRANSMISSION;
+use crate::hook::{HEARTBEAT_LEFT_OUT, PRODUCE_TIMED_OUT};
+use crate::oracle::core::{Broken, core, must_take_records};
+use crate::oracle::disruptions::Scope;
+use crate::oracle::{Observation, OfVoter};
+use crate::plan::Topic;
+use crate::workload::{GROUPS_TOPIC, PlanPartition, transaction};
+
+/// How often the nodes are looked at.
+const INTERVAL: Duration = Duration::from_millis(50);
+/// How long the others take to replace a process that has ended, whose machine refuses connections.
+const HANDOVER: Duration = Duration::from_secs(1);
+/// `replica.lag.time.max.ms` if a plan does not set it.
+const LAG_MAX: Duration = Duration::from_secs(30);
+/// How often a leader without a majority is reported.
+const CUT_OFF_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The state of a node at one moment.
+#[derive(Clone, PartialEq, Eq)]
+struct NodeState {
+    serves: bool,
+    is_up: bool,
+    is_silent: bool,
+    incarnation: u64,
+    power_cycles: u64,
+    /// How many operations of its disks have failed.
+    disk_errors: u64,
+    /// The voters according to it, and whether it leads them.
+    voters: Option<(Vec<usize>, bool)>,
+}
+
+/// The state of the cluster at one moment.
+#[derive(Clone)]
+struct Sample {
+    nodes: Vec<NodeState>,
+    /// The blocked links between nodes.
+    cut: BTreeSet<(usize, usize)>,
+    lost_heartbeats: u64,
+    timed_out: u64,
+}
+
+impl Sample {
+    fn of(members: &[Cluster]) -> Sample {
+        let state = |member: &Cluster| NodeState {
+            serves: member.is_up(),
+            is_up: member.node.is_up(),
+            is_silent: member.node.is_silent(),
+            incarnation: member.node.incarnation(),
+            power_cycles: member.node.power_cycles(),
+            disk_errors: member
+                .disks()
+                .map(|disk| disk.stats())
+                .map(|it| it.eio_syncs + it.eio_writes + it.eio_reads + it.eio_names + it.enospc)
+                .sum(),
+            voters: member.voters(),
+        };
+        let (world, all) = (&members[0].world, 0..members.len());
+        let links = all.clone().flat_map(|from| all.clone().map(move |to| (from, to)));
+        let cut =
+            links.filter(|(from, to)| world.is_blocked(&members[*from].node, &members[*to].node)).collect();
+        let [lost_heartbeats, timed_out] =
+            [HEARTBEAT_LEFT_OUT, PRODUCE_TIMED_OUT].map(|site| world.lock().marks.fired(site));
+        Sample { nodes: members.iter().map(state).collect(), cut, lost_heartbeats, timed_out }
+    }
+
+    /// Whether a link is blocked between two nodes that both reach a third, so that the controller may fence neither.
+    fn has_partial_cut(&self) -> bool {
+        let is_cut =
+            |one: usize, other: usize| self.cut.contains(&(one, other)) || self.cut.contains(&(other, one));
+        let is_isolated =
+            |node: usize| (0..self.nodes.len()).all(|other| other == node || is_cut(node, other));
+        self.cut.iter().any(|(from, to)| !is_isolated(*from) && !is_isolated(*to))
+    }
+
+    /// The smallest number of voters that any node knows.
+    fn fewest_voters(&self) -> usize {
+        self.nodes
+            .iter()
+            .filter_map(|node| Some(node.voters.as_ref()?.0.len()))
+            .fold(self.nodes.len(), usize::min)
+    }
+
+    /// Whether node `leader` leads the quorum, runs, and cannot be reached by a majority of the voters.
+    fn leads_alone(&self, leader: usize) -> bool {
+        let Some((voters, true)) = &self.nodes[leader].voters else { return false };
+        let runs = |node: usize| self.nodes[node].is_up && !self.nodes[node].is_silent;
+        let heard = voters.iter().filter(|voter| runs(**voter) && !self.cut.contains(&(**voter, leader)));
+        runs(leader) && heard.count() * 2 <= voters.len()
+    }
+}
+
+struct Watch {
+    context: RunContext,
+    members: Vec<Cluster>,
+    /// Since when each leader of the quorum has been without a majority, and when that was last reported.
+    alone: BTreeMap<usize, (Duration, Duration)>,
+}
+
+/// Starts the task that watches the cluster.
+pub(super) fn watch_outages(context: &RunContext) {
+    let members = context.cluster.members().collect();
+    let mut watch = Watch { context: context.clone(), members, alone: BTreeMap::new() };
+    context.cluster.spawn("watch-outages", async move {
+        let mut before = Sample::of(&watch.members);
+        loop {
+            let now = Sample::of(&watch.members);
+            watch.note_changes(&before, &now);
+            watch.note_state(&now);
+            watch.report_lone_leaders(&before, &now);
+            before = now;
+            watch.context.cluster.world.sleep(INTERVAL).await;
+        }
+    });
+}
+
+impl Watch {
+    fn note_changes(&self, before: &Sample, now: &Sample) {
+        let (context, failover) = (&self.context, self.context.failover());
+        for (old, new) in before.nodes.iter().zip(&now.nodes).filter(|(old, new)| old != new) {
+            let has_lost_power = new.power_cycles != old.power_cycles;
+            if has_lost_power {
+                context.disrupt(Scope::Silence, INTERVAL);
+            }
+            if has_lost_power || (new.is_silent && !old.is_silent) || new.disk_errors != old.disk_errors {
+                context.disrupt(Scope::All, failover);
+            } else if (old.serves, old.is_up, old.is_silent, old.incarnation)
+                != (new.serves, new.is_up, new.is_silent, new.incarnation)
+            {
+                context.disrupt(Scope::All, HANDOVER);
+            }
+        }
+        if now.lost_heartbeats != before.lost_heartbeats || now.fewest_voters() != before.fewest_voters() {
+            context.disrupt(Scope::All, failover);
+        }
+        if now.timed_out != before.timed_out {
+            context.disrupt(Scope::All, INTERVAL);
+        }
+        if now.cut != before.cut {
+            // a leader looks for lagging followers twice in this time
+            let shrink = context.cluster.plan().longest("replica.lag.time.max.ms", LAG_MAX) * 3 / 2;
+            let span = if now.has_partial_cut() { shrink.max(failover) } else { failover };
+            context.disrupt(Scope::All, if now.cut.is_empty() { RETRANSMISSION } else { span });
+        }
+    }
+
+    fn note_state(&self, now: &Sample) {
+        let (context, plan) = (&self.context, self.context.cluster.plan());
+        let is_out = |node: &NodeState| !node.serves || node.is_silent;
+        let out = now.nodes.iter().enumerate().filter(|(_, node)| is_out(node)).map(|(index, _)| index);
+        let broken =
+            Broken { dead: out.chain(context.stalls.failing_nodes()).collect(), cut: now.cut.clone() };
+        let is_whole = broken == Broken::default();
+        context.stalls.set_outage(!is_whole);
+        if !now.cut.is_empty() || now.nodes.iter().any(|node| node.is_silent) {
+            context.disrupt(Scope::Silence, INTERVAL * 2);
+        }
+        let (has_topics, has_coordinators, unserved) = context.cluster.metadata().with_image(|image| {
+            let exists = |tp: PlanPartition| image.topic(&tp.topic_name()).is_some();
+            // the topics of coordinators are created at their first use, which needs all nodes
+            let is_ready =
+                |tp: PlanPartition| exists(tp) || (is_whole && !transaction::PARTITIONS.contains(&tp));
+            let has_coordinators = plan.group_partitions().chain(plan.transaction_partitions()).all(is_ready);
+            (plan.partitions().all(exists), has_coordinators, self.unserved(now, &broken, image))
+        });
+        if let Some(scope) = unserved {
+            context.disrupt(scope, context.failover());
+        }
+        if !has_topics {
+            context.disrupt(Scope::All, HANDOVER);
+        }
+        // a coordinator cannot write markers to a leader that it does not reach
+        if !has_coordinators || now.has_partial_cut() {
+            context.disrupt(Scope::Coordinators, HANDOVER);
+        }
+    }
+
+    /// What has no bound now, because there is no core of nodes, or it has too few replicas of a partition.
+    fn unserved(&self, now: &Sample, broken: &Broken, image: &Image) -> Option<Scope> {
+        let plan = self.context.cluster.plan();
+        let is_whole = *broken == Broken::default();
+        // a small ISR without a fault explains nothing, unless only an operator can elect a leader
+        if is_whole && plan.topics.iter().all(Topic::is_durable) {
+            return None;
+        }
+        let all: Vec<usize> = (0..now.nodes.len()).collect();
+        let Some(core) = core(&all, broken).filter(|_| is_whole || now.fewest_voters() == all.len()) else {
+            return Some(Scope::All);
+        };
+        let takes_records = |partition: &Partition| {
+            let in_sync: Vec<usize> = partition.isr.iter().map(|id| id.get() as usize - 1).collect();
+            must_take_records(
+                &core,
+                &in_sync,
+                usize::from(plan.min_insync_replicas()).min(partition.replicas.len()),
+            )
+        };
+        let mut short =
+            image.topics().filter(|topic| !topic.partitions.values().all(takes_records)).peekable();
+        short.peek()?;
+        // the topic of groups may have a single replica
+        Some(if short.all(|topic| topic.name.as_str() == GROUPS_TOPIC) {
+            Scope::Coordinators
+        } else {
+            Scope::All
+        })
+    }
+
+    fn report_lone_leaders(&mut self, before: &Sample, now: &Sample) {
+        let time = self.context.cluster.world.now();
+        for (index, member) in self.members.iter().enumerate() {
+            // fetches that were under way may still arrive, and a node that waits for its disk resigns later
+            if !now.leads_alone(index) || now.nodes != before.nodes || self.context.stalls.is_slow(time) {
+                self.alone.remove(&index);
+                continue;
+            }
+            let (since, reported) = self.alone.entry(index).or_insert((time + RETRANSMISSION, time));
+            if time > *since && time >= *reported + CUT_OFF_INTERVAL {
+                *reported = time;
+                let node = NodeId(index as i32 + 1);
+                member.observe(&Observation::Voter { node, what: OfVoter::CutOff(time - *since) });
+            }
+        }
+    }
+}

@@ -1,0 +1,152 @@
+//! Measures how long clients wait, against the disruptions that faults cause, and reports that to the judge.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use super::RunContext;
+use crate::fault::Fault;
+use crate::fault::impact::Impact;
+use crate::node::Node;
+use crate::oracle::disruptions::{Disruptions, Scope, Wait};
+use crate::oracle::{Awaited, Observation};
+use crate::workload::PlanPartition;
+
+/// A shorter wait is reported only if it is the longest so far.
+const REPORTED_FROM: Duration = Duration::from_millis(200);
+/// How long voters take to miss a silent leader and to elect another one.
+const ELECTION: Duration = Duration::from_secs(3);
+
+/// The state of the measurement. Clones share it.
+#[derive(Clone, Default)]
+pub(crate) struct Stalls(Arc<Mutex<State>>);
+
+#[derive(Default)]
+struct State {
+    disruptions: Disruptions,
+    /// The nodes whose disks may fail.
+    failing: BTreeSet<usize>,
+    /// The client machines that are broken forever.
+    broken: BTreeSet<usize>,
+    /// How many faults make a node slow now, and until when the last one has an effect.
+    slow: (u32, Duration),
+    /// Whether a node or a link is out.
+    has_outage: bool,
+    /// What was seen to end during an outage, which floors count once in a run.
+    went_on: BTreeSet<&'static str>,
+    /// When each producer got its last acknowledgement for each partition.
+    acknowledged: BTreeMap<(u16, PlanPartition), Duration>,
+    longest: Duration,
+}
+
+impl Stalls {
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn failing_nodes(&self) -> BTreeSet<usize> {
+        self.lock().failing.clone()
+    }
+
+    pub(super) fn set_outage(&self, has_outage: bool) {
+        self.lock().has_outage = has_outage;
+    }
+
+    /// Whether a fault makes some node slow.
+    pub(super) fn is_slow(&self, now: Duration) -> bool {
+        let (faults, until) = self.lock().slow;
+        faults > 0 || now < until
+    }
+}
+
+impl RunContext {
+    /// How long the cluster takes to replace a silent node, which may be the active controller.
+    pub(super) fn failover(&self) -> Duration {
+        ELECTION + self.cluster.plan().session()
+    }
+
+    /// Notes that something explains the waits in `scope` from now on, for `span`.
+    pub(crate) fn disrupt(&self, scope: Scope, span: Duration) {
+        self.stalls.lock().disruptions.add(scope, self.cluster.world.now(), span);
+    }
+
+    /// Performs `fault`, and notes which waits it explains.
+    pub(super) async fn inject(&self, fault: &Fault) {
+        let (world, impact) = (&self.cluster.world, fault.impact());
+        let begin = |scope| self.stalls.lock().disruptions.begin(scope, world.now());
+        let end = |number, after| self.stalls.lock().disruptions.end(number, world.now() + after);
+        match impact {
+            Impact::Brief(span) => self.disrupt(Scope::All, span),
+            Impact::Clock => drop(begin(Scope::Timeouts)),
+            Impact::Disk => drop(self.stalls.lock().failing.insert(usize::from(fault.node()))),
+            Impact::Unbounded => {
+                begin(Scope::All);
+                self.stalls.lock().slow.0 += 1;
+            }
+            Impact::Client(client, after) => {
+                let machine = self.cluster.client(client).index();
+                let number = begin(Scope::Machine(machine));
+                fault.act(&self.cluster).await;
+                return match after {
+                    Some(after) => end(number, after),
+                    None => drop(self.stalls.lock().broken.insert(machine)),
+                };
+            }
+            Impact::Slow(after) => {
+                let number = begin(Scope::All);
+                self.stalls.lock().slow.0 += 1;
+                fault.act(&self.cluster).await;
+                // the slow node may have been fenced
+                end(number, after + self.failover());
+                let slow = &mut self.stalls.lock().slow;
+                return *slow = (slow.0 - 1, slow.1.max(world.now() + after));
+            }
+        }
+        fault.act(&self.cluster).await;
+    }
+
+    /// Reports that a client on `machine` has waited for `what` from `from` until now. `timeout` is its time limit for a
+    /// request.
+    pub(crate) fn waited(&self, machine: &Node, what: Awaited, from: Duration, timeout: Duration) {
+        let wait = Wait { what, machine: machine.index(), timeout, from, to: self.cluster.world.now() };
+        let mut state = self.stalls.lock();
+        let counter = match what {
+            Awaited::Record(_) => "bounded during an outage: a record",
+            Awaited::Commit => "bounded during an outage: a commit",
+            Awaited::Rebalance(_) => "bounded during an outage: a rebalance",
+            Awaited::Transaction | Awaited::StableOffset(..) => "bounded during an outage: a transaction",
+        };
+        let is_long = wait.to - from >= REPORTED_FROM.min(state.longest);
+        let is_wanted = state.has_outage && !state.went_on.contains(counter);
+        if !(is_long || is_wanted) || state.broken.contains(&wait.machine) {
+            return;
+        }
+        let stall = state.disruptions.stall(&wait);
+        state.longest = state.longest.max(stall.span);
+        let is_first = is_wanted && !stall.unexplained.is_zero() && state.went_on.insert(counter);
+        drop(state);
+        if is_first {
+            self.judge.observe(machine, &Observation::Did { what: counter });
+        }
+        self.judge.observe(machine, &Observation::Waited(stall));
+    }
+
+    /// As [`RunContext::waited`], for a record of `producer` that was `sent` and has its result. The time in which earlier
+    /// records were acknowledged does not count, since a queue takes long without any stall.
+    pub(crate) fn record_waited(
+        &self,
+        (producer, tp): (u16, PlanPartition),
+        sent: Duration,
+        is_acknowledged: bool,
+        timeout: Duration,
+    ) {
+        let mut state = self.stalls.lock();
+        let last = state.acknowledged.entry((producer, tp)).or_default();
+        let from = sent.max(*last);
+        if is_acknowledged {
+            *last = self.cluster.world.now();
+        }
+        drop(state);
+        self.waited(&self.cluster.client(self.client), Awaited::Record(tp), from, timeout);
+    }
+}

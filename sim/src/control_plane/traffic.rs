@@ -1,0 +1,146 @@
+//! Reads the requests to controllers on the wire, so that checks and faults do not depend on what a node knows of itself:
+//! the epochs, votes and fetch offsets that nodes name, and their AlterPartition requests.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use milena_metalog::names::QUORUM_STATE;
+use milena_metalog::quorum_state;
+use milena_runtime::sync::oneshot;
+use milena_types::{LeaderEpoch, NodeId, Offset};
+use milena_wire::messages::fetch_request::FetchRequest;
+use milena_wire::messages::vote_request::VoteRequest;
+use milena_wire::messages::vote_response::VoteResponse;
+use milena_wire::{ApiKey, frame};
+
+use crate::net::Frame;
+use crate::node::Node;
+use crate::oracle::{Ballot, Observation, OfVoter};
+use crate::plan::{CONTROLLER_PORT, DATA};
+use crate::world::World;
+
+/// The mark of a node that has just granted a vote.
+pub(crate) const VOTE: &str = "a vote was granted";
+
+/// The faults that wait for an AlterPartition request. Clones share them.
+#[derive(Clone, Default)]
+pub(crate) struct Traffic(Arc<Mutex<Vec<oneshot::Sender<Frame>>>>);
+
+impl Traffic {
+    fn waiting(&self) -> MutexGuard<'_, Vec<oneshot::Sender<Frame>>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Reports what nodes say, from a task on `machine`. No node may run yet.
+    pub(crate) fn watch(
+        &self,
+        world: &World,
+        machine: &Node,
+        report: impl Fn(&Node, &Observation) + Send + 'static,
+    ) {
+        world.tap(CONTROLLER_PORT);
+        let (traffic, world) = (self.clone(), world.clone());
+        drop(machine.spawn("watch-traffic", async move {
+            let (votes, said, fetched) = Default::default();
+            let mut reader = Reader { traffic, world: world.clone(), votes, said, fetched, seen: Vec::new() };
+            loop {
+                let frame = world.next_frame().await;
+                let Some(node) = id_of(&frame.from) else { continue };
+                match frame.is_request {
+                    true => reader.request(node, &frame),
+                    false => reader.response(node, &frame),
+                };
+                reader
+                    .seen
+                    .drain(..)
+                    .for_each(|what| report(&frame.from, &Observation::Voter { node, what }));
+            }
+        }));
+    }
+
+    /// The next AlterPartition request of any node, before it arrives.
+    pub(crate) async fn next_alter_partition(&self) -> Frame {
+        let (waiter, sent) = oneshot::channel();
+        self.waiting().push(waiter);
+        sent.await.expect("a sender is kept until it is used")
+    }
+}
+
+/// The `node.id` of the node on `machine`, if it has one.
+fn id_of(machine: &Node) -> Option<NodeId> {
+    machine.name().strip_prefix('n')?.parse().ok().map(NodeId)
+}
+
+struct Reader {
+    traffic: Traffic,
+    world: World,
+    /// The Vote requests without a response, by connection and correlation id: their version, and their candidate unless
+    /// it is a pre-vote.
+    votes: BTreeMap<(u64, i32), (i16, Option<NodeId>)>,
+    /// What was reported last of each node, which is not reported again.
+    said: BTreeMap<NodeId, (u64, Ballot)>,
+    fetched: BTreeMap<NodeId, (LeaderEpoch, Offset)>,
+    /// What is to be reported of the current frame.
+    seen: Vec<OfVoter>,
+}
+
+impl Reader {
+    /// `None` if the request says nothing of interest.
+    fn request(&mut self, node: NodeId, sent: &Frame) -> Option<()> {
+        let mut bytes = sent.bytes.clone();
+        let header = frame::decode_request_header(&mut bytes).ok()?;
+        match ApiKey::from_wire(header.api_key)? {
+            ApiKey::Vote => {
+                let request: VoteRequest = milena_wire::decode(bytes, header.api_version).ok()?;
+                let asked = request.topics.first()?.partitions.first()?;
+                let vote = (!asked.pre_vote).then_some(node);
+                self.votes.insert((sent.connection, header.correlation_id), (header.api_version, vote));
+                self.says(node, &sent.from, Ballot { epoch: LeaderEpoch(asked.replica_epoch), vote });
+            }
+            ApiKey::Fetch => {
+                let request: FetchRequest = milena_wire::decode(bytes, header.api_version).ok()?;
+                let asked = request.topics.first()?.partitions.first()?;
+                let (epoch, offset) = (LeaderEpoch(asked.current_leader_epoch), Offset(asked.fetch_offset));
+                self.says(node, &sent.from, Ballot { epoch, vote: None });
+                if self.fetched.insert(node, (epoch, offset)) != Some((epoch, offset)) {
+                    self.seen.push(OfVoter::Fetches { epoch, offset });
+                }
+            }
+            // the fault may have stopped waiting
+            ApiKey::AlterPartition => drop(self.traffic.waiting().pop()?.send(sent.clone())),
+            _ => {}
+        }
+        Some(())
+    }
+
+    /// `None` if the response says nothing of interest.
+    fn response(&mut self, node: NodeId, sent: &Frame) -> Option<()> {
+        let mut bytes = sent.bytes.clone();
+        let (version, candidate) =
+            self.votes.remove(&(sent.connection, i32::from_be_bytes(*bytes.first_chunk()?)))?;
+        frame::decode_response_header(&mut bytes, ApiKey::Vote, version).ok()?;
+        let response: VoteResponse = milena_wire::decode(bytes, version).ok()?;
+        let answer = response.topics.first()?.partitions.first()?;
+        let vote = candidate.filter(|_| answer.vote_granted);
+        self.says(node, &sent.from, Ballot { epoch: LeaderEpoch(answer.leader_epoch), vote });
+        if vote.is_some() {
+            self.world.lock().marks.reached(VOTE, sent.from.index());
+        }
+        Some(())
+    }
+
+    fn says(&mut self, node: NodeId, machine: &Node, ballot: Ballot) {
+        let start = machine.incarnation();
+        if self.said.insert(node, (start, ballot)) == Some((start, ballot)) {
+            return;
+        }
+        let file = machine.disk(DATA).durable(QUORUM_STATE);
+        let state = file.and_then(|file| quorum_state::decode(&String::from_utf8_lossy(&file)).ok());
+        let saved = Ballot {
+            epoch: state.map_or(LeaderEpoch(0), |state| state.epoch),
+            vote: state.and_then(|state| Some(state.voted?.id)),
+        };
+        let knows_leader = state.is_some_and(|state| state.leader.is_some());
+        self.seen.push(OfVoter::Said { start, ballot, saved, knows_leader });
+    }
+}

@@ -1,0 +1,85 @@
+//! What a node tells its peers about its epoch and its vote survives a crash (C2): it is on disk before it is said, a later
+//! process never names a lower epoch, and the node never votes twice in an epoch.
+
+use std::collections::BTreeMap;
+
+use milena_types::{LeaderEpoch, NodeId};
+
+use super::{Ballot, Observation, OfVoter, Oracle, Rule, WITHIN_PROMISES};
+use crate::plan::Plan;
+
+/// Its description.
+pub(super) const RULE: Rule = Rule {
+    id: "vote-kept",
+    promise: "The epoch and the vote that a node tells its peers are on disk, and hold after a restart",
+    guarantees: &["C1", "C2"],
+    observes: &["Voter"],
+    holds: WITHIN_PROMISES,
+};
+
+/// Creates it for a run of a plan.
+pub(super) fn watch(_: &Plan) -> Box<dyn Oracle> {
+    Box::new(VoteKept::default())
+}
+
+#[derive(Default)]
+pub(super) struct VoteKept {
+    /// The highest epoch that each process of each node has named.
+    epochs: BTreeMap<(NodeId, u64), LeaderEpoch>,
+    votes: BTreeMap<(NodeId, LeaderEpoch), NodeId>,
+}
+
+impl Oracle for VoteKept {
+    fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
+        let Observation::Voter { node, what: OfVoter::Said { start, ballot, saved, knows_leader } } = seen
+        else {
+            return Ok(());
+        };
+        let Ballot { epoch, vote } = *ballot;
+        let has_vote = vote.is_none() || vote == saved.vote || *knows_leader;
+        if saved.epoch < epoch || (saved.epoch == epoch && !has_vote) {
+            return Err(format!("node {node} says {ballot:?}, and its disk has {saved:?}"));
+        }
+        let highest = self.epochs.entry((*node, *start)).or_insert(epoch);
+        *highest = epoch.max(*highest);
+        let before = self.epochs.range((*node, 0)..(*node, *start)).map(|(_, epoch)| *epoch).max();
+        if let Some(before) = before.filter(|before| *before > epoch) {
+            return Err(format!("node {node} named epoch {before}, and names {epoch} after a restart"));
+        }
+        let Some(vote) = vote else { return Ok(()) };
+        match self.votes.insert((*node, epoch), vote).filter(|first| *first != vote) {
+            Some(first) => Err(format!("node {node} voted for {first} and for {vote} in epoch {epoch}")),
+            None => Ok(()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::history::*;
+    use super::*;
+
+    fn said(start: u64, said: (i32, Option<i32>), saved: (i32, Option<i32>)) -> Observation {
+        let of =
+            |(epoch, vote): (i32, Option<i32>)| Ballot { epoch: LeaderEpoch(epoch), vote: vote.map(NodeId) };
+        let what = OfVoter::Said { start, ballot: of(said), saved: of(saved), knows_leader: false };
+        Observation::Voter { node: NodeId(1), what }
+    }
+
+    #[test]
+    fn a_vote_that_is_not_on_disk_is_reported() {
+        assert!(
+            fires(&[said(1, (4, Some(2)), (4, Some(2))), said(1, (3, Some(3)), (4, Some(2)))]).is_empty()
+        );
+        assert_eq!(fires(&[said(1, (4, Some(2)), (4, None))]), ["vote-kept"]);
+        assert_eq!(fires(&[said(1, (4, None), (3, None))]), ["vote-kept"]);
+    }
+
+    #[test]
+    fn a_restart_that_takes_something_back_is_reported() {
+        let voted = || said(1, (4, Some(2)), (4, Some(2)));
+        assert!(fires(&[voted(), said(2, (4, Some(2)), (4, Some(2)))]).is_empty());
+        assert_eq!(fires(&[voted(), said(2, (3, None), (3, None))]), ["vote-kept"]);
+        assert_eq!(fires(&[voted(), said(2, (4, Some(3)), (4, Some(3)))]), ["vote-kept"]);
+    }
+}

@@ -1,0 +1,138 @@
+//! A client that deletes compacted topics at the moment when the cleaner works on one of them. It slows down one operation
+//! on the cleaner's output, and waits for it. So one topic is deleted in the middle of a cleaning, and the others after the
+//! cleaner has measured them. Then all are created again, and read.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use milena_runtime::Runtime;
+use milena_types::{Offset, TopicId};
+
+use super::Operation;
+use super::recreate_topic::{RECREATED_TOPICS, Reborn, RunEnded};
+use crate::campaign::RunContext;
+use crate::oracle::Observation;
+use crate::plan::Args;
+use crate::workload::transaction::named;
+use crate::workload::{PlanPartition, client};
+use crate::{DiskControl, DiskEffect, DiskFault, DiskOp, FileKind};
+
+/// The operation's name.
+const NAME: &str = "delete-cleaned";
+/// The number of the first topic.
+const FIRST: u16 = RECREATED_TOPICS + 100;
+/// The most topics.
+const TOPICS_MAX: u16 = 3;
+/// So many batches fill more than one segment.
+const BATCHES: i32 = 4;
+/// How long it waits for the cleaner.
+const TIMEOUT: Duration = Duration::from_secs(2);
+/// How often it looks at the disks.
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// The operations of the cleaner that may be slow.
+const OPS: [(&str, DiskOp); 4] =
+    [("open", DiskOp::Open), ("write", DiskOp::Write), ("sync", DiskOp::Sync), ("name", DiskOp::Name)];
+
+/// The operation.
+pub(super) const OPERATION: Operation = Operation {
+    name: NAME,
+    what: "deletes several compacted topics, or first their records, while the cleaner works on one of them",
+    guarantees: &["L16", "L17", "L18"],
+    numbers: &["topics", "slow_us"],
+    words: &[("op", &[OPS[0].0, OPS[1].0, OPS[2].0, OPS[3].0]), ("what", &["topics", "records"])],
+    draw: |work| {
+        // it takes long to simulate
+        if work.random.below(2) == 0 {
+            let args = Args::new()
+                .with("topics", work.random.between(2, u64::from(TOPICS_MAX)))
+                .with("slow_us", work.random.between(60_000, 600_000))
+                .with("op", work.pick(&OPS).0)
+                .with("what", work.pick(&["topics", "topics", "records"]));
+            let from = work.acts.len();
+            work.add(NAME, args);
+            work.acts[from].at_us /= 2;
+        }
+    },
+    act: |context, runtime, args| {
+        Box::pin(async move {
+            // it ends early with the run
+            let _ = run(&context, &runtime, &args).await;
+        })
+    },
+};
+
+fn partitions() -> impl Iterator<Item = PlanPartition> {
+    (FIRST..FIRST + TOPICS_MAX).map(|topic| PlanPartition { topic, partition: 0 })
+}
+
+/// Whether `dir` belongs to a topic of this operation.
+pub(crate) fn is_cleaned_and_deleted(dir: &str) -> bool {
+    partitions().any(|tp| tp.to_string() == dir)
+}
+
+async fn run(context: &RunContext, runtime: &Runtime, args: &Args) -> Result<(), RunEnded> {
+    let mut topics: Vec<(PlanPartition, Reborn, TopicId)> = Vec::new();
+    for tp in partitions().take(args.get("topics").unwrap_or(1)) {
+        let mut topic = Reborn::new(context, runtime, tp.topic, true);
+        topic.init_producer_id().await?;
+        let id = topic.make().await?;
+        topics.push((tp, topic, id));
+    }
+    for sequence in 0..BATCHES {
+        for (_, topic, id) in &mut topics {
+            topic.write(*id, sequence).await?;
+        }
+    }
+    let slow = Duration::from_micros(args.get("slow_us").unwrap_or(0));
+    if until_cleaning(context, args, slow, &mut topics).await? {
+        context.observe(&Observation::Did { what: NAME });
+    }
+    if args.get::<String>("what").is_ok_and(|what| what == "records") {
+        let below: BTreeMap<_, _> =
+            topics.iter().map(|(tp, ..)| (named(*tp), Offset(BATCHES.into()))).collect();
+        if client(context, runtime, NAME, TIMEOUT).delete_records(&below).await.is_ok() {
+            context.observe(&Observation::Did { what: "delete-cleaned: records" });
+        }
+        runtime.sleep(slow).await;
+    }
+    for (_, topic, id) in &mut topics {
+        topic.delete(*id).await?;
+    }
+    for (_, topic, _) in &mut topics {
+        let id = topic.make().await?;
+        topic.write(id, 0).await?;
+        topic.read(id).await;
+    }
+    Ok(())
+}
+
+/// Writes to the topics until a cleaner is in the slow operation on one of them. Returns whether that happened in time.
+async fn until_cleaning(
+    context: &RunContext,
+    args: &Args,
+    slow: Duration,
+    topics: &mut [(PlanPartition, Reborn, TopicId)],
+) -> Result<bool, RunEnded> {
+    let (world, name) = (&context.cluster.world, args.get::<String>("op").unwrap_or_default());
+    let op = OPS.iter().find(|(known, _)| *known == name).map_or(DiskOp::Write, |(_, op)| *op);
+    // all topics of this operation, and no other, begin with these characters
+    let fault =
+        DiskFault::once(op, DiskEffect::Slow(slow)).under(&format!("t{}", FIRST / 10)).of(FileKind::Cleaned);
+    let disks: Vec<DiskControl> =
+        context.cluster.members().flat_map(|member| member.disks().collect::<Vec<_>>()).collect();
+    disks.iter().for_each(|disk| disk.inject(fault.clone()));
+    let is_cleaning = || disks.iter().any(|disk| !disk.holds(&fault));
+    // the cleaner may have finished with what was written so far
+    for sequence in BATCHES..BATCHES + 2 {
+        for (_, topic, id) in topics.iter_mut() {
+            if !is_cleaning() {
+                topic.write(*id, sequence).await?;
+            }
+        }
+    }
+    let until = world.now() + TIMEOUT;
+    while !is_cleaning() && world.now() < until {
+        world.sleep(POLL_INTERVAL).await;
+    }
+    Ok(is_cleaning() && !context.cluster.is_healed())
+}
