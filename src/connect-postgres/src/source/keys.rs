@@ -27,6 +27,7 @@ pub const KEYS: &[Key] = &[
     Key::optional("publication.autocreate.mode", Text, "The tables of a publication that the connector creates.")
         .one_of(&["all_tables", "filtered", "no_tables", "disabled"]).or("all_tables"),
     Key::optional("publish.via.partition.root", Boolean, "A new publication reports partitions under their root table.").or("false"),
+    Key::optional("replica.identity.autoset.values", List, "Replica identities to set at the start: table:DEFAULT, FULL, NOTHING or INDEX name."),
     Key::optional("lsn.flush.mode", Text, "With manual, the connector never advances the slot.")
         .one_of(&["connector", "connector_and_driver", "manual"]).or("connector"),
     Key::optional("status.update.interval.ms", Long, "How often the slot advances while there are no events.").at_least(1).or("10000"),
@@ -82,7 +83,6 @@ const UNSUPPORTED: &[(&str, &str)] = &[
     ("column.propagate.source.type", ""),
     ("datatype.propagate.source.type", ""),
     ("include.schema.comments", "false"),
-    ("replica.identity.autoset.values", ""),
     ("slot.drop.on.stop", "false"),
     ("slot.stream.params", ""),
     ("flush.lsn.source", "true"),

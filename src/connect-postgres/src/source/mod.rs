@@ -132,6 +132,7 @@ impl Task {
         let slot = if streams { slot::find(connection, settings).await? } else { None };
         let start = start::decide(settings, stored, slot)?;
         if streams {
+            slot::set_identities(connection, settings).await?;
             slot::publish(connection, settings).await?;
         }
         // the exporting connection must live until the snapshot is imported

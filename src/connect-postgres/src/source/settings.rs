@@ -53,6 +53,17 @@ pub struct Slot {
     /// The value of `publication.autocreate.mode`.
     pub publication_mode: String,
     pub publishes_via_root: bool,
+    pub identities: Vec<Identity>,
+}
+
+/// The replica identity that some tables shall have.
+#[derive(Clone)]
+pub struct Identity {
+    pub tables: Regex,
+    /// As in `pg_class.relreplident`.
+    pub letter: &'static str,
+    /// Empty unless the letter is `i`.
+    pub index: String,
 }
 
 #[derive(Clone)]
@@ -196,7 +207,28 @@ impl Reader {
             publication: quoted.map_or_else(|| publication.to_ascii_lowercase(), str::to_owned),
             publication_mode: self.choice("publication.autocreate.mode"),
             publishes_via_root: self.config.flag("publish.via.partition.root"),
+            identities: self.identities(),
         }
+    }
+
+    fn identities(&mut self) -> Vec<Identity> {
+        let identity = |entry: &str| {
+            let (tables, rest) = entry.split_once(':')?;
+            let (letter, index) = match rest.to_lowercase().split_whitespace().collect::<Vec<_>>()[..] {
+                ["default"] => ("d", String::new()),
+                ["full"] => ("f", String::new()),
+                ["nothing"] => ("n", String::new()),
+                ["index", name] => ("i", name.to_owned()),
+                _ => return None,
+            };
+            Some(Identity { tables: names::pattern(tables).ok()?, letter, index })
+        };
+        let key = "replica.identity.autoset.values";
+        let identities: Option<Vec<_>> = self.config.list(key).into_iter().map(identity).collect();
+        if identities.is_none() {
+            self.refuse(key, "each item is a pattern, a colon, and DEFAULT, FULL, NOTHING or INDEX name");
+        }
+        identities.unwrap_or_default()
     }
 
     fn snapshot(&mut self) -> Snapshot {

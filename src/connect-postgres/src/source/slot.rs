@@ -1,4 +1,4 @@
-//! Finds or creates the publication and the replication slot.
+//! Finds or creates the publication and the replication slot, and sets replica identities.
 
 use std::collections::BTreeSet;
 
@@ -114,4 +114,38 @@ pub async fn publish(connection: &mut Connection, settings: &Settings) -> Result
         Err(failure) if failure.is_one_of(&["42710", "23505"]) => Ok(()),
         other => Ok(other.map(drop)?),
     }
+}
+
+/// Alters only the tables that differ, since that locks them.
+pub async fn set_identities(connection: &mut Connection, settings: &Settings) -> Result<()> {
+    for table in catalog::tables(connection, settings).await? {
+        let id = format!("{}.{}", table.schema, table.name);
+        let mut matching = settings.slot.identities.iter().filter(|identity| identity.tables.is_match(&id));
+        let Some(identity) = matching.next() else { continue };
+        if matching.next().is_some() {
+            return Err(Error::Fatal(format!(
+                "Two items of replica.identity.autoset.values match the table {id}"
+            )));
+        }
+        let sql = format!(
+            "SELECT relreplident, (SELECT relname FROM pg_index, pg_class i \
+               WHERE indrelid = t.oid AND indisreplident AND i.oid = indexrelid) FROM pg_class t WHERE oid = {}",
+            table.oid
+        );
+        if connection.row::<2>(&sql).await? != [identity.letter, &identity.index] {
+            let clause = match identity.letter {
+                "d" => "DEFAULT".to_owned(),
+                "f" => "FULL".to_owned(),
+                "n" => "NOTHING".to_owned(),
+                _ => format!("USING INDEX {}", escape_identifier(&identity.index)),
+            };
+            connection
+                .query(&format!(
+                    "ALTER TABLE {} REPLICA IDENTITY {clause}",
+                    qualified(&table.schema, &table.name)
+                ))
+                .await?;
+        }
+    }
+    Ok(())
 }

@@ -202,7 +202,8 @@ fn reading(
     let kind = column.kind.clone()?;
     let default = column.default.as_ref().and_then(|sql| kind.default(sql, modes));
     let required = (!column.is_optional).then(|| default.clone().unwrap_or_else(|| kind.zero(modes)));
-    let schema = Schema { optional: column.is_optional, default, ..kind.schema(modes) };
+    let schema = kind.schema(modes);
+    let schema = Schema { optional: schema.optional || column.is_optional, default, ..schema };
     let mask = mask.filter(|mask| match mask {
         Mask::Stars(_) => schema.kind == Type::String,
         Mask::Truncate(_) => schema.kind == Type::String || kind == Kind::Bytea,

@@ -75,7 +75,9 @@ impl Shape {
             }
         };
         let schema = Schema::new(Type::Struct(fields)).named(format!("io.debezium.data.geometry.{name}"));
-        Schema { doc: Some(doc.to_owned()), version: Some(version), ..schema }
+        // Debezium makes these optional even for a column that is NOT NULL
+        let optional = !matches!(self, Shape::Point | Shape::Geography);
+        Schema { doc: Some(doc.to_owned()), version: Some(version), optional, ..schema }
     }
 
     pub fn value(self, text: &str) -> Option<Value> {

@@ -156,9 +156,11 @@ impl Kind {
                 };
                 Schema::logical(Type::Array(Arc::new(items.schema(modes))), name)
             }
-            Kind::Array { items, has_nulls } => {
-                Schema::new(Type::Array(Arc::new(Schema { optional: *has_nulls, ..items.schema(modes) })))
-            }
+            Kind::Array { items, has_nulls } => Schema::new(Type::Array(Arc::new(if *has_nulls {
+                items.schema(modes).or_null()
+            } else {
+                items.schema(modes)
+            }))),
         }
     }
 

@@ -1,0 +1,196 @@
+#!/usr/bin/env python3
+"""Runs the Postgres source beside Debezium in Apache Kafka's worker. Arguments select parts:
+
+  events     the same changes give the same records, for every column type and many settings
+  takeover   Milena continues a connector that Debezium ran, in the middle of a transaction, and hands it back
+  speed      rows per second, CPU time and memory; ROWS sets the size
+  record     writes Debezium's schemas and values for the unit tests of the types (not run by default)
+"""
+
+import json
+import os
+import sys
+import time
+
+import changes
+from support import HERE, Broker, Debezium, Postgres, Worker, expect, scratch, until
+
+KEEP_NULLS = {"value.converter": "org.apache.kafka.connect.json.JsonConverter", "value.converter.replace.null.with.default": "false"}
+NO_SCHEMAS = {"key_converter_schemas_enable": "false", "value_converter_schemas_enable": "false"}
+NAME_COLUMN = f"c{[kind for kind, *_ in changes.TYPES].index('name')}"
+
+
+def run_changes(stack, kinds):
+    """Applies all changes while each kind of worker runs every variant. Returns the server and their records by topic."""
+    postgres = Postgres(stack)
+    postgres.sql(changes.TABLES + "CREATE PUBLICATION dbz_publication FOR ALL TABLES")
+    brokers = [Broker(stack) for _ in kinds]
+    workers = [kind(stack, broker) for kind, broker in zip(kinds, brokers)]
+    slots = [(worker, name, f"{name}_{worker.port}") for worker in workers for name in changes.VARIANTS]
+    for worker, name, slot in slots:
+        worker.put(name, {**postgres.source(name), **changes.VARIANTS[name], **KEEP_NULLS, "slot.name": slot})
+    for worker, name, slot in slots:
+        until(f"{name} streams in {worker.name}", lambda: worker.check(name) and postgres.is_streaming(slot))
+    for number, step in enumerate(changes.STEPS):
+        postgres.sql(f"{step}INSERT INTO zz_end VALUES ({number}); DELETE FROM zz_end;")
+        for worker, broker in zip(workers, brokers):
+            for name, variant in changes.VARIANTS.items():
+                topic = variant.get("topic.delimiter", ".").join([name, "public", "zz_end"])
+                deletes = lambda: sum(bool(r["value"]) and r["value"]["payload"]["op"] == "d" for r in broker.read(topic))
+                until(f"{name} has step {number} in {worker.name}", lambda: worker.check(name) and deletes() > number)
+    time.sleep(2)
+    is_own = lambda topic: topic.startswith(("connect-", "__consumer", "__transaction"))
+    return postgres, [{topic: broker.read(topic) for topic in broker.topics() if not is_own(topic)} for broker in brokers]
+
+
+def comparable(topic, records):
+    """Without what depends on the moment at which a connector ran."""
+    records = records[:1] if "heartbeat" in topic else records
+    for record in records:
+        if record["headers"][-2:-1] == ["__debezium.context.runId"]:
+            record["headers"][-1] = len(record["headers"][-1])
+        payload = record["value"]["payload"] if record["value"] else {}
+        if "status" not in payload:
+            payload.update({key: type(payload[key]).__name__ for key in ("ts_ms", "ts_us", "ts_ns") if key in payload})
+        if payload.get("op") == "r":
+            payload["source"].update({key: type(payload["source"][key]).__name__ for key in ("ts_ms", "ts_us", "ts_ns", "lsn", "txId", "sequence")})
+        # Debezium has the order of a hash table
+        (payload.get("data_collections") or []).sort(key=lambda entry: entry["data_collection"])
+    return records
+
+
+def differences(path, theirs, ours):
+    """Yields every pair of leaves with its path."""
+    if isinstance(theirs, dict) and isinstance(ours, dict) and theirs.keys() == ours.keys():
+        for key in theirs:
+            yield from differences(f"{path}/{key}", theirs[key], ours[key])
+    elif isinstance(theirs, list) and isinstance(ours, list) and len(theirs) == len(ours):
+        for index, pair in enumerate(zip(theirs, ours)):
+            yield from differences(f"{path}/{index}", *pair)
+    else:
+        yield path, theirs, ours
+
+
+def intended(path, theirs, ours):
+    """The reason for a difference that the documentation lists."""
+    if path.endswith(f"/after/{NAME_COLUMN}") and theirs in (None, "") and ours == "a name":
+        return "Debezium loses values of the type `name` in the stream"
+    if ".toast/" in path and path.endswith("/after/b") and theirs is None and ours in ("gone", "__debezium_unavailable_value"):
+        return "Debezium has null for an unchanged large bytea in base64"
+    if "$LogicalDecodingMessageId@" in str(theirs) and ours == "LOGICAL_DECODING_MESSAGE":
+        return "Debezium names the collection of logical messages by the address of a Java object"
+    return None
+
+
+def events(stack):
+    _, (theirs, ours) = run_changes(stack, [Debezium, Worker])
+    expect("topics of only one", sorted(set(theirs) ^ set(ours)), [])
+    leaves = [leaf for topic in theirs for leaf in differences(topic, comparable(topic, theirs[topic]), comparable(topic, ours[topic]))]
+    unequal = [leaf for leaf in leaves if leaf[1] != leaf[2] or type(leaf[1]) is not type(leaf[2])]
+    unexpected = [leaf for leaf in unequal if not intended(*leaf)]
+    for path, their, our in unexpected[:40]:
+        print(f"{path}\n  Debezium: {json.dumps(their)[:400]}\n  Milena:   {json.dumps(our)[:400]}")
+    expect("unexpected differences", len(unexpected), 0)
+    print(f"events: {sum(map(len, ours.values()))} records in {len(ours)} topics, {len(changes.TYPES)} types, {len(changes.VARIANTS)} configurations")
+    reasons = [intended(*leaf) for leaf in unequal]
+    print(f"  {len(leaves) - len(unequal)} fields are equal", *(f"{reasons.count(reason)} differ: {reason}" for reason in sorted(set(reasons))), sep="\n  ")
+
+
+def record(stack):
+    postgres, [topics] = run_changes(stack, [Debezium])
+    write_cases(postgres, topics)
+
+
+def write_cases(postgres, topics):
+    """One line for each type: its rows of the catalog, the text of its values, and what Debezium made of them."""
+    lines = []
+    for number, (kind, *values) in enumerate(changes.TYPES):
+        case = json.loads(postgres.sql(f"""SET TimeZone = UTC;
+            SELECT json_build_object('modifier', atttypmod, 'texts', ARRAY(SELECT format('%s', c{number}) FROM types WHERE id >= 100 ORDER BY id LIMIT {len(values)}),
+              'types', ARRAY(SELECT json_build_array(t.oid::int, typname, typbasetype::int, typtypmod, CASE WHEN typcategory = 'A' THEN typelem::int END)
+                FROM pg_type t, (SELECT typbasetype, typelem FROM pg_type WHERE oid = atttypid) own(base, item)
+                WHERE t.oid IN (atttypid, base, item) ORDER BY t.oid <> atttypid))
+            FROM pg_attribute WHERE attrelid = 'types'::regclass AND attname = 'c{number}'"""))
+        results = {}
+        for name in ("plain", "strings", "doubles", "micros", "nanos"):
+            rows = [r["value"] for r in topics[f"{name}.public.types"] if r["value"] and r["value"]["payload"]["op"] == "r"][: len(values)]
+            schema = next((f for f in rows[0]["schema"]["fields"][0]["fields"] if f["field"] == f"c{number}"), None)
+            result = schema and [schema.get("name"), schema.get("parameters"), [row["payload"]["after"][f"c{number}"] for row in rows]]
+            results.update({name: result} if name == "plain" or result != results["plain"] else {})
+        lines.append({"type": kind, **case, **results})
+    with open(os.path.join(HERE, "..", "..", "src", "connect-postgres", "src", "source", "types", "recorded.jsonl"), "w", encoding="utf-8") as file:
+        file.writelines(json.dumps(line, ensure_ascii=False, separators=(",", ":")) + "\n" for line in lines)
+
+
+def takeover(stack):
+    """Each worker is killed in the middle of one large transaction, whose rows share positions in the log."""
+    postgres, broker, rows = Postgres(stack), Broker(stack), 60_000
+    postgres.sql("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (0)")
+    settings = {"exactly_once_source_support": "enabled", **NO_SCHEMAS}
+    first = Debezium(stack, broker, **settings)
+    first.put("shop", {**postgres.source("shop"), "max.batch.size": "50", "max.queue.size": "100", "poll.interval.ms": "10"})
+    until("Debezium streams", lambda: first.check("shop") and postgres.is_streaming("shop"))
+    postgres.sql("INSERT INTO t VALUES (1); COPY t FROM stdin;\n" + "".join(f"{n}\n" for n in range(2, rows)) + "\\.\n")
+    reached = 0
+    for make, following in ((lambda: first, "Milena"), (lambda: Worker(stack, broker, **settings), "Milena"), (lambda: Worker(stack, broker, **settings), "Debezium")):
+        worker = make()
+        until(f"{worker.name} writes", lambda: worker.check("shop") and broker.end_offset("shop.public.t") > reached + 3000, 0.05)
+        worker.kill()
+        reached, delivered = broker.end_offset("shop.public.t"), len(broker.read("shop.public.t"))
+        expect("it was killed within the transaction", delivered < rows, True)
+        print(f"takeover: {worker.name} was killed after {delivered} of {rows} rows; {following} continues")
+    last = Debezium(stack, broker, **settings)
+    postgres.sql(f"INSERT INTO t VALUES ({rows})")
+    until("the last row arrives", lambda: last.check("shop") and broker.last_key("shop.public.t") == {"id": rows}, 1)
+    found = [(r["value"]["op"], r["key"]["id"]) for r in broker.read("shop.public.t")]
+    wrong = next(((index, pair) for index, pair in enumerate(found) if pair != ("c" if index else "r", index)), None)
+    expect("number of events, and the first wrong one", (len(found), wrong), (rows + 1, None))
+    print(f"takeover: {len(found)} rows, each once and in order, with one snapshot")
+
+
+ORDERS = """
+CREATE TABLE {table} (id bigint PRIMARY KEY, customer int NOT NULL, status varchar(20), total numeric(12,2), placed timestamptz, paid boolean, token uuid, note text);
+DO $$ BEGIN FOR part IN 0..{rows} / 100 - 1 LOOP
+  INSERT INTO {table} SELECT n, n % 9973, 'shipped', n % 100000 / 100.0, clock_timestamp(), n % 2 = 0, md5(n::text)::uuid, 'note ' || md5(n::text)
+    FROM generate_series(part * 100 + 1, part * 100 + 100) n;
+  COMMIT;
+END LOOP; END $$;
+"""
+
+
+def speed(stack):
+    """The stream is a backlog of transactions of 100 rows. Each worker first warms up, unmeasured, on a smaller table."""
+    postgres, rows = Postgres(stack), int(os.environ.get("ROWS", "500000")) // 100 * 100
+    postgres.sql("CREATE PUBLICATION dbz_publication FOR ALL TABLES")
+    tables = {"warm": rows // 300 * 100, "orders": rows}
+    for table, count in tables.items():
+        postgres.sql("".join(f"SELECT pg_create_logical_replication_slot('{table}_{name}', 'pgoutput');" for name in ("debezium", "milena")))
+        postgres.sql(ORDERS.format(table=table, rows=count))
+    figures = {}
+    for make in (lambda broker, **settings: Debezium(stack, broker, Debezium.STOCK, **settings), lambda *a, **settings: Worker(stack, *a, **settings)):
+        broker = Broker(stack)
+        worker = make(broker, exactly_once_source_support=os.environ.get("EXACTLY_ONCE", "enabled"), **NO_SCHEMAS)
+        for table, count in tables.items():
+            for phase, mode in (("snapshot", "initial_only"), ("stream", "no_data")):
+                name, slot = f"{table}_{phase}", f"{table}_{worker.name.lower()}"
+                cpu, start = worker.cpu_seconds(), time.monotonic()
+                worker.put(name, {**postgres.source(name), "slot.name": slot, "snapshot.mode": mode, "table.include.list": f"public.{table}"})
+                until(f"{name} in {worker.name}", lambda: broker.last_key(f"{name}.public.{table}") == {"id": count}, 0.2)
+                figures[worker.name, phase] = (count / (time.monotonic() - start), worker.cpu_seconds() - cpu)
+                expect("records", broker.end_offset(f"{name}.public.{table}") >= count, True)
+                worker.call("DELETE", f"/connectors/{name}")
+        figures[worker.name] = worker.peak_megabytes()
+        worker.kill()
+        broker.kill()
+    for phase in ("snapshot", "stream"):
+        for name in ("Debezium", "Milena"):
+            rate, cpu = figures[name, phase]
+            print(f"{phase} of {rows} rows, {name}: {rate:,.0f} rows/s, {cpu:.2f} CPU s, {rows / cpu:,.0f} rows per CPU s")
+        print(f"{phase}: {figures['Debezium', phase][1] / figures['Milena', phase][1]:.1f} times the rows per CPU second")
+    print(f"peak memory: Debezium {figures['Debezium']:.0f} MiB, Milena {figures['Milena']:.0f} MiB")
+
+
+if __name__ == "__main__":
+    for part in sys.argv[1:] or ["events", "takeover", "speed"]:
+        with scratch() as processes:
+            {"events": events, "takeover": takeover, "speed": speed, "record": record}[part](processes)

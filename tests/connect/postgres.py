@@ -1,0 +1,205 @@
+#!/usr/bin/env python3
+"""The Postgres connectors against a real server: logins, slots, snapshot modes, errors and sinks. Arguments select checks."""
+
+import json
+import signal
+import sys
+import time
+
+import changes
+from support import JSON, Broker, Postgres, Worker, expect, scratch, until
+
+CONFLUENT = "io.confluent.connect.jdbc.JdbcSinkConnector"
+
+
+def database(name, sql="CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)"):
+    postgres.sql(f"CREATE DATABASE {name}")
+    postgres.sql(sql, name)
+    return postgres.source(name, name)
+
+
+def wait_for_events(name, expected):
+    found = lambda: " ".join(f"{r['value']['payload']['op']}{r['key']['payload']['id']}" for r in broker.read(f"{name}.public.t") if r["value"])
+    until(f"{name} has the events {expected}", lambda: worker.check(name) and len(found()) >= len(expected))
+    expect(f"the events of {name}", found(), expected)
+
+
+def stop(name):
+    worker.call("DELETE", f"/connectors/{name}")
+    until("the slot is free", lambda: postgres.sql(f"SELECT count(*) FROM pg_replication_slots WHERE slot_name = '{name}' AND active") == "0")
+
+
+def reports(name, config, text):
+    worker.put(name, config)
+    until(f"the status of {name} says: {text}", lambda: text in worker.trace(name))
+    expect("the password is in the status", "hunter" in worker.trace(name), False)
+    stop(name)
+
+
+def logins():
+    for user, method in (("md5", "md5"), ("plain", "md5"), ("scram", "scram-sha-256")):
+        postgres.sql(f"SET password_encryption = '{method}'; CREATE ROLE {user} SUPERUSER LOGIN PASSWORD 'hünter 2'")
+        config = {**database(user), "database.user": user, "database.password": "hünter 2"}
+        reports(f"{user}_wrong", {**config, "database.password": "hunter"}, "password authentication failed")
+        worker.put(user, config)
+        wait_for_events(user, "r1")
+        stop(user)
+
+
+def quiet_slot():
+    """Other tables and other databases write, and the captured table does not."""
+    worker.put("quiet", {**database("quiet"), "table.include.list": "public.t", "status.update.interval.ms": "1000"})
+    until("it streams", lambda: postgres.is_streaming("quiet"))
+    for name in ("quiet", "postgres"):
+        lsn = postgres.sql("CREATE TABLE noise AS SELECT generate_series(1, 50000); SELECT pg_current_wal_lsn()", name)
+        is_released = f"CHECKPOINT; SELECT restart_lsn >= '{lsn}' FROM pg_replication_slots WHERE slot_name = 'quiet'"
+        until("the slot releases the log", lambda: postgres.sql(is_released) == "t", 1)
+    broker.process.send_signal(signal.SIGSTOP)
+    lsn = postgres.sql("INSERT INTO t VALUES (2); SELECT pg_current_wal_lsn()", "quiet")
+    is_confirmed = f"SELECT confirmed_flush_lsn >= '{lsn}' FROM pg_replication_slots WHERE slot_name = 'quiet'"
+    time.sleep(4)
+    early = postgres.sql(is_confirmed)
+    broker.process.send_signal(signal.SIGCONT)
+    expect("a change is confirmed before the broker has it", early, "f")
+    until("the change is confirmed", lambda: postgres.sql(is_confirmed) == "t")
+    # Postgres shuts down only when its log is confirmed
+    postgres.kill(signal.SIGINT)
+    until("the status shows the outage", lambda: "unavailable" in worker.trace("quiet"))
+    postgres.start()
+    postgres.sql("INSERT INTO t VALUES (3)", "quiet")
+    wait_for_events("quiet", "r1 c2 c3")
+    stop("quiet")
+
+
+def snapshot_modes():
+    cases = {"initial": "r1 c2 c3", "always": "r1 c2 r1 r2 r3 c3", "no_data": "c2 c3", "when_needed": "r1 c2 r1 r2 r3"}
+    for name, expected in cases.items():
+        config = {**database(name), "snapshot.mode": name, "publication.autocreate.mode": "filtered"}
+        worker.put(name, config)
+        until("it streams", lambda: postgres.is_streaming(name))
+        lsn = postgres.sql("INSERT INTO t VALUES (2); SELECT pg_current_wal_lsn()", name)
+        until("it is stored", lambda: postgres.sql(f"SELECT confirmed_flush_lsn >= '{lsn}' FROM pg_replication_slots WHERE slot_name = '{name}'") == "t")
+        stop(name)
+        postgres.sql("INSERT INTO t VALUES (3)", name)
+        if name == "when_needed":
+            postgres.sql(f"SELECT pg_drop_replication_slot('{name}')")
+            reports(name, {**config, "snapshot.mode": "initial"}, "is missing or no longer has the stored offset")
+        worker.put(name, config)
+        wait_for_events(name, expected)
+        stop(name)
+    worker.put("once", {**database("once"), "snapshot.mode": "initial_only"})
+    wait_for_events("once", "r1")
+    expect("slots", postgres.sql("SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'once' OR temporary"), "0")
+    stop("once")
+
+
+def snapshot_under_load():
+    """Rows that are inserted while the connector starts appear once: in the snapshot or in the stream. The second slot exists before."""
+    for name in ("busy", "reused"):
+        config = database(name, "CREATE TABLE t (id serial PRIMARY KEY); CREATE PUBLICATION dbz_publication FOR ALL TABLES")
+        if name == "reused":
+            postgres.sql("SELECT pg_create_logical_replication_slot('reused', 'pgoutput')", name)
+        load = "DO $$ BEGIN FOR n IN 1..3000 LOOP INSERT INTO t DEFAULT VALUES; COMMIT; PERFORM pg_sleep(0.001); END LOOP; END $$"
+        postgres.sql("INSERT INTO t DEFAULT VALUES", name)
+        worker.put(name, config)
+        postgres.sql(load, name)
+        until("the last row arrives", lambda: (broker.last_key(f"{name}.public.t") or {}).get("payload") == {"id": 3001})
+        expect("ids", [r["key"]["payload"]["id"] for r in broker.read(f"{name}.public.t")], list(range(1, 3002)))
+        stop(name)
+
+
+def old_changes():
+    """The catalog has changed again before the connector reads the changes."""
+    config = {**database("late", "CREATE TABLE t (id int PRIMARY KEY, a text); CREATE PUBLICATION dbz_publication FOR ALL TABLES"), "snapshot.mode": "no_data"}
+    postgres.sql("""SELECT pg_create_logical_replication_slot('late', 'pgoutput'); INSERT INTO t VALUES (1, NULL); UPDATE t SET a = 'x';
+        ALTER TABLE t ALTER a SET NOT NULL; ALTER TABLE t RENAME id TO number""", "late")
+    worker.put("late", config)
+    wait_for_events("late", "c1 u1")
+    expect("values", [r["value"]["payload"]["after"]["a"] for r in broker.read("late.public.t")], [None, "x"])
+    stop("late")
+
+
+def replica_identities():
+    tables = "CREATE TABLE t (id int PRIMARY KEY, n int); CREATE TABLE u (n int NOT NULL); CREATE UNIQUE INDEX by_n ON u (n); INSERT INTO t VALUES (1, 5)"
+    worker.put("whole", {**database("whole", tables), "replica.identity.autoset.values": "public.t:FULL, .*u:INDEX by_n"})
+    until("it streams", lambda: worker.check("whole") and postgres.is_streaming("whole"))
+    expect("identities", postgres.sql("UPDATE t SET n = 6; SELECT relreplident FROM pg_class WHERE relname = 'u'", "whole"), "i")
+    wait_for_events("whole", "r1 u1")
+    expect("the old row", broker.read("whole.public.t")[1]["value"]["payload"]["before"], {"id": 1, "n": 5})
+    stop("whole")
+
+
+def source_errors():
+    config = database("errors")
+    postgres.sql("SELECT pg_create_logical_replication_slot('other', 'test_decoding')", "errors")
+    reports("plugin", {**config, "slot.name": "other"}, "uses the plugin test_decoding")
+    reports("foreign", {**postgres.source("foreign"), "slot.name": "other"}, "does not belong to this database")
+    reports("unpublished", {**config, "publication.autocreate.mode": "disabled"}, "dbz_publication does not exist")
+    for key, value in (("database.sslmode", "require"), ("signal.data.collection", "public.signals"), ("table.include.list", "a(?!b)")):
+        status, body = worker.call("PUT", "/connectors/refused/config", {**config, key: value})
+        expect(f"the answer to {key}", (status, key in body["message"]), (400, True))
+
+
+def types_round_trip():
+    """Into a created table and into an existing one, for the types that events hold completely."""
+    lossy = ("money", "bit(1)", "varbit", "timetz", "interval", "line", "lseg", "box", "path", "polygon", "circle", "hstore", "numeric", "\"char\"")
+    unknown = ("int4multirange", "tsquery", "pg_lsn", "pg_snapshot", "jsonpath", "regclass", "xid", "tid", "pair", "positive[]", "xml[]", "point[]")
+    kinds = [(kind, [v for v in values if (v != "NaN" or "numeric" not in kind) and "]={" not in v]) for kind, *values in changes.TYPES]
+    kinds = [(kind, values) for kind, values in kinds if kind not in unknown and not kind.startswith(lossy) or kind.startswith("numeric(")]
+    kinds += [("numeric", ["-12.345"]), ("interval", ["-27:00:01.5"]), ("timetz", ["10:00:00+00"])]
+    tables = changes.TABLES.split("CREATE TABLE")[0] + f"CREATE TABLE t (id int PRIMARY KEY, {changes.columns(kind for kind, _ in kinds)});"
+    rows = [[str(row)] + [changes.literal(values[row]) if row < len(values) else "NULL" for _, values in kinds] for row in range(changes.ROWS)]
+    worker.put("typed", database("typed", tables + "".join(f"INSERT INTO t VALUES ({', '.join(row)});" for row in rows)))
+    database("existing", tables)
+    database("created", "")
+    for name in ("existing", "created"):
+        worker.put(name, {**postgres.sink(name, "typed.public.t"), "collection.name.format": "t"})
+        until(f"{name} has all rows", lambda: worker.check("typed", name) and postgres.sql("SELECT count(*) FROM t", name, check=False) == str(len(rows)))
+        query = f"SET TimeZone = UTC; SELECT {', '.join(f'c{n}' for n in range(len(kinds)))} FROM t ORDER BY id"
+        for got, expected in zip(postgres.sql(query, name).split("|"), postgres.sql(query, "typed").split("|"), strict=True):
+            expect(f"a value in {name}", got, expected)
+        stop(name)
+    stop("typed")
+
+
+def produce(topic, pairs):
+    def encoded(fields):
+        if fields is None:
+            return ""
+        schema = [{"field": name, "type": "int32" if isinstance(value, int) else "string", "optional": name != "id"} for name, value in fields.items()]
+        return json.dumps({"schema": {"type": "struct", "fields": schema}, "payload": fields})
+
+    lines = "".join(f"{encoded({'id': key})}\t{encoded(value)}\n" for key, value in pairs)
+    expect("kcat", broker.kcat("-PZ", "-K", "\t", "-t", topic, input=lines.encode()).returncode, 0)
+
+
+def sink_modes():
+    database("target", "CREATE TABLE checked (id int PRIMARY KEY, n int CHECK (n > 0)); CREATE TABLE known (id int PRIMARY KEY, n int); INSERT INTO known VALUES (1, 0)")
+    base = {"connector.class": CONFLUENT, "connection.url": f"jdbc:postgresql://127.0.0.1:{postgres.port}/target?user=postgres", "value.converter": JSON}
+    keyed, creating = {"pk.mode": "record_key", "insert.mode": "upsert"}, {"auto.create": "true", "auto.evolve": "true"}
+    odd = "a\"b'); DROP TABLE known; --\\"
+    cases = {
+        "plain": (creating, [(1, {"n": 1}), (1, {"n": 1})], "1\n1"),
+        "offsets": ({**creating, "pk.mode": "kafka", "fields.whitelist": "n"}, [(1, {"n": 5, "m": 6})], "offsets|0|0|5"),
+        "quoted": ({**keyed, **creating, "delete.enabled": "true"}, [(1, {"n": 1}), (2, {"n": 2}), (1, None), (2, {"n": 3, odd: odd})], f"2|3|{odd}"),
+        "known": ({**keyed, "insert.mode": "update"}, [(2, {"n": 2}), (1, {"n": 1})], "1|1"),
+        "checked": ({**keyed, "errors.tolerance": "all"}, [(1, {"n": 1}), (2, {"n": -1}), (3, {"n": "x"}), (4, {"m": 1}), (5, {"n": 5})], "1|1\n5|5"),
+    }
+    for name, (config, pairs, expected) in cases.items():
+        produce(name, pairs)
+        worker.put(name, {**base, **config, "topics": name})
+        until(f"{name} has its rows", lambda: worker.check(name) and postgres.sql(f"SELECT * FROM {name} ORDER BY 1", "target", check=False) == expected)
+        stop(name)
+    reports("missing", {**base, "topics": "plain", "table.name.format": "absent"}, "auto.create=true")
+    reports("tombstone", {**base, **keyed, **creating, "topics": "quoted", "table.name.format": "other"}, "delete.enabled")
+
+
+CHECKS = [logins, quiet_slot, snapshot_modes, snapshot_under_load, old_changes, replica_identities, source_errors, types_round_trip, sink_modes]
+
+with scratch() as stack:
+    postgres, broker = Postgres(stack), Broker(stack)
+    worker = Worker(stack, broker)
+    for check in CHECKS:
+        if check.__name__ in sys.argv[1:] or len(sys.argv) == 1:
+            check()
+            print(f"ok: {check.__name__}", flush=True)
