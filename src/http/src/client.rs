@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use http_body_util::Full;
+use http_body_util::{BodyExt, Full};
+use hyper::body::Incoming;
 use milena_runtime::{Runtime, select};
 
 use crate::server::read_body;
 use crate::stream::Stream;
-use crate::{Method, Response, Url, access, header};
+use crate::{Method, Response, StatusCode, Url, access, header};
 
 const RESPONSE_BYTES_MAX: usize = 256 * 1024 * 1024;
 
@@ -51,6 +52,44 @@ impl HttpClient {
         target: &str,
         body: Option<(&str, Bytes)>,
     ) -> Result<Response, HttpError> {
+        let call = self.exchange(method, target, body, |response| async {
+            let (head, body) = response.into_parts();
+            let body = read_body(body, RESPONSE_BYTES_MAX).await.map_err(|(_, reason)| reason)?;
+            Ok(Response::from_parts(head, body))
+        });
+        let answer = self.runtime.timeout(self.timeout, call).await;
+        let late = || format!("timed out after {} ms", self.timeout.as_millis());
+        answer.map_err(|_| HttpError::Unanswered(self.url.to_string(), late()))?
+    }
+
+    /// Like [`HttpClient::send`], but without a limit on time or size: `receive` gets the status and each piece of the
+    /// body, until the body ends or it returns false.
+    pub async fn stream(
+        &self,
+        method: Method,
+        target: &str,
+        body: Option<(&str, Bytes)>,
+        receive: &mut (dyn FnMut(StatusCode, &[u8]) -> bool + Send),
+    ) -> Result<StatusCode, HttpError> {
+        let read = |mut response: hyper::Response<Incoming>| async move {
+            while let Some(frame) = response.body_mut().frame().await {
+                let piece = frame.map_err(|error| error.to_string())?.into_data().unwrap_or_default();
+                if !receive(response.status(), &piece) {
+                    break;
+                }
+            }
+            Ok(response.status())
+        };
+        self.exchange(method, target, body, read).await
+    }
+
+    async fn exchange<T, F: Future<Output = Result<T, String>>>(
+        &self,
+        method: Method,
+        target: &str,
+        body: Option<(&str, Bytes)>,
+        read: impl FnOnce(hyper::Response<Incoming>) -> F,
+    ) -> Result<T, HttpError> {
         let Url { endpoint, prefix, user } = &self.url;
         let unsent = |reason: String| HttpError::Unsent(self.url.to_string(), reason);
         let unanswered = |reason: String| HttpError::Unanswered(self.url.to_string(), reason);
@@ -64,29 +103,18 @@ impl HttpClient {
             None => head.body(Full::default()),
         };
         let request = request.map_err(|error| unsent(error.to_string()))?;
-        let call = async {
-            let connection = self.runtime.network.connect(&endpoint.host, endpoint.port).await;
-            let stream = Stream(connection.map_err(|error| unsent(error.to_string()))?);
-            exchange(stream, request).await.map_err(unanswered)
-        };
-        let answer = self.runtime.timeout(self.timeout, call).await;
-        answer.map_err(|_| unanswered(format!("timed out after {} ms", self.timeout.as_millis())))?
+        let connection = self.runtime.network.connect(&endpoint.host, endpoint.port).await;
+        let stream = Stream(connection.map_err(|error| unsent(error.to_string()))?);
+        let handshake = hyper::client::conn::http1::handshake(stream).await;
+        let (mut sender, connection) = handshake.map_err(|error| unanswered(error.to_string()))?;
+        let mut response = std::pin::pin!(async {
+            read(sender.send_request(request).await.map_err(|error| error.to_string())?).await
+        });
+        select! {
+            response = &mut response => return response.map_err(unanswered),
+            // an error of the connection also reaches the response
+            _ = connection => {}
+        }
+        response.await.map_err(unanswered)
     }
-}
-
-async fn exchange(stream: Stream, request: hyper::Request<Full<Bytes>>) -> Result<Response, String> {
-    let handshake = hyper::client::conn::http1::handshake(stream).await;
-    let (mut sender, connection) = handshake.map_err(|error| error.to_string())?;
-    let mut response = std::pin::pin!(async {
-        let (head, body) =
-            sender.send_request(request).await.map_err(|error| error.to_string())?.into_parts();
-        let body = read_body(body, RESPONSE_BYTES_MAX).await.map_err(|(_, reason)| reason)?;
-        Ok(Response::from_parts(head, body))
-    });
-    select! {
-        response = &mut response => return response,
-        // an error of the connection also reaches the response
-        _ = connection => {}
-    }
-    response.await
 }

@@ -1,11 +1,13 @@
 //! HTTP/1.1 on the streams of the runtime, so that it also runs in the simulator. hyper does the framing.
-//! Messages are whole: a body is read to its end, within a limit, before it is handed on.
+//! Messages are whole: a body is read to its end, within a limit, before it is handed on. Only a
+//! [`streamed`] response has no end that is known in advance.
 //!
 //! - [`Server`] runs a [`Service`] and enforces limits, basic authentication and the rule on other sites.
 //! - [`Target`] decodes a path and query. Services route by matching on its segments.
 //! - [`HttpClient`] sends requests to one [`Url`].
 
 mod access;
+mod chunks;
 mod client;
 mod server;
 mod stream;
@@ -14,6 +16,7 @@ mod target;
 mod tests;
 mod url;
 
+pub use chunks::streamed;
 pub use client::{HttpClient, HttpError};
 pub use hyper::{Method, StatusCode, header};
 pub use server::{Server, Service};

@@ -6,15 +6,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http_body_util::{BodyExt, Full};
+use http_body_util::BodyExt;
 use hyper::body::{Body, Incoming};
 use hyper::header::{HeaderValue, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS};
 use milena_config::{Endpoint, HttpConfig};
 use milena_runtime::io::AsyncReadExt;
 use milena_runtime::sync::{Semaphore, oneshot};
 use milena_runtime::{BoxFuture, Lane, Listener, Runtime, Shared, Task, io, select};
-use milena_types::Instant;
 
+use crate::chunks::{Activity, Outgoing, Watched};
 use crate::stream::Stream;
 use crate::{Request, Response, StatusCode, access};
 
@@ -103,15 +103,15 @@ impl Port {
     }
 
     async fn serve(self: Arc<Self>, mut stream: Stream, is_admitted: bool) {
-        let idle_since = self.runtime.shared(Some(self.runtime.clock.now()));
-        let (port, idle) = (self.clone(), idle_since.clone());
+        let idle_since = Some(self.runtime.clock.now());
+        let activity = self.runtime.shared(Activity { idle_since, is_streaming: false });
+        let (port, idle) = (self.clone(), activity.clone());
         let service = hyper::service::service_fn(move |request| -> BoxFuture<'static, _> {
             let (port, idle) = (port.clone(), idle.clone());
             Box::pin(async move {
-                idle.with_now(|since| *since = None);
+                idle.with_now(|activity| *activity = Activity::default());
                 let response = port.respond(request, is_admitted).await;
-                idle.with_now(|since| *since = Some(port.runtime.clock.now()));
-                Ok::<_, Infallible>(response.map(Full::new))
+                Ok::<_, Infallible>(Outgoing::of(response, &port.runtime, &idle))
             })
         });
         let mut builder = hyper::server::conn::http1::Builder::new();
@@ -119,8 +119,8 @@ impl Port {
         builder.auto_date_header(false).header_read_timeout(None);
         builder.max_buf_size(HEAD_BYTES_MAX).half_close(true).keep_alive(is_admitted);
         select! {
-            _ = builder.serve_connection(&mut stream, service) => {}
-            () = self.idle_too_long(&idle_since) => return,
+            _ = builder.serve_connection(Watched(&mut stream, activity.clone()), service) => {}
+            () = self.idle_too_long(&activity) => return,
         }
         let mut discarded = vec![0; 8192];
         let until = self.runtime.clock.now().after(LINGER);
@@ -131,10 +131,10 @@ impl Port {
     }
 
     /// Returns when the client has taken too long to read a response and send the head of its next request.
-    async fn idle_too_long(&self, idle_since: &Shared<Option<Instant>>) {
+    async fn idle_too_long(&self, activity: &Shared<Activity>) {
         loop {
             let now = self.runtime.clock.now();
-            let deadline = idle_since.with_now(|since| since.unwrap_or(now)).after(self.config.timeout);
+            let deadline = activity.with_now(|it| it.idle_since.unwrap_or(now)).after(self.config.timeout);
             if deadline <= now {
                 return;
             }

@@ -129,3 +129,45 @@ fn urls_are_shown_without_credentials() {
     assert_eq!(shown("a:b@[::1]/x/").as_deref(), Some("http://[::1]:80/x"));
     assert_eq!(["https://a", "", "a:port", "a b", "a@b"].map(shown), [const { None }; 5]);
 }
+
+/// Sends one piece, and reports when its client has gone.
+struct Endless(Runtime, milena_runtime::sync::mpsc::Sender<()>);
+
+impl Service for Endless {
+    fn call(&self, _: Request) -> BoxFuture<'_, Response> {
+        let ((response, pieces), gone) = (streamed(&self.0, "text/plain"), self.1.clone());
+        self.0.spawn(milena_runtime::Lane::Data, "pieces", async move {
+            pieces.send("first".into()).await.unwrap();
+            pieces.closed().await;
+            gone.send(()).await.unwrap();
+        });
+        Box::pin(async { response })
+    }
+
+    fn refusal(&self, status: StatusCode, message: &str) -> Response {
+        Echo.refusal(status, message)
+    }
+}
+
+#[test]
+fn a_streamed_response_ends_when_its_client_leaves() {
+    let (config, at) = (
+        HttpConfig::new(&Settings::from(Vec::new()).unwrap().0).unwrap(),
+        Endpoint::parse("127.0.0.1:0").unwrap(),
+    );
+    let host = Host::new(HostOptions::default()).unwrap();
+    host.block_on(async {
+        let (runtime, (sender, mut gone)) = (host.runtime(), milena_runtime::sync::mpsc::channel(1));
+        let server =
+            Server::start(&runtime, &at, &config, Arc::new(Endless(runtime.clone(), sender))).await.unwrap();
+        let client = HttpClient::new(&runtime, server.address().to_string().parse().unwrap(), Duration::ZERO);
+        let mut received = Vec::new();
+        let mut receive = |_, piece: &[u8]| {
+            received.extend_from_slice(piece);
+            received.len() < 5
+        };
+        assert_eq!(client.stream(Method::GET, "/", None, &mut receive).await, Ok(StatusCode::OK));
+        assert_eq!(received, b"first");
+        assert_eq!(gone.recv().await, Some(()));
+    });
+}
