@@ -52,6 +52,11 @@ const SECTIONS: &[Section] = &[
         command: &["tests/bench/registry"],
     },
     Section {
+        name: "streams-golden",
+        shows: "70 topologies with fresh random inputs write the same records as Kafka Streams' TopologyTestDriver, in the same order",
+        command: &["tests/streams/golden/run"],
+    },
+    Section {
         name: "verdicts",
         shows: "configuration values are accepted and refused as by Kafka 4.4's own classes",
         command: &["tests/golden/verdicts"],
