@@ -13,14 +13,12 @@ pub(crate) const TASKS_MAX: usize = 1000;
 pub(crate) struct Plugins(pub Vec<Plugin>);
 
 impl Plugins {
-    /// By the full name, the part after the last dot, or that without `Connector`. A short name must be unique.
+    /// The first one with this full name, part after the last dot, or that part without `Connector`.
     pub fn find(&self, name: &str) -> Option<&Plugin> {
-        let mut aliased = self.0.iter().filter(|plugin| {
+        self.0.iter().find(|plugin| {
             let simple = plugin.class.rsplit('.').next().unwrap_or_default();
-            simple == name || simple.strip_suffix("Connector") == Some(name)
-        });
-        let unique = aliased.next().filter(|_| aliased.next().is_none());
-        self.0.iter().find(|plugin| plugin.class == name).or(unique)
+            plugin.class == name || simple == name || simple.strip_suffix("Connector") == Some(name)
+        })
     }
 
     /// The plugin of a connector, or why there is none.

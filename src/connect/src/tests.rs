@@ -44,7 +44,6 @@ fn plugins() -> Plugins {
     Plugins(vec![
         Plugin { max_tasks: 3, ..Plugin::new("a.InConnector", keys, source) },
         Plugin::new("a.Out", Vec::new(), sink),
-        Plugin::new("b.Out", Vec::new(), sink),
     ])
 }
 
@@ -96,7 +95,6 @@ fn validation_names_each_wrong_key() {
     assert_eq!(problems("", &format!("{sink}\nerrors.deadletterqueue.topic.name=dead")).0, ["topics.regex"]);
     let forbidden = problems("connector.client.config.override.policy=None", sink);
     assert_eq!(forbidden.0, ["consumer.override.max.poll.records"]);
-    assert!(plugins().find("Out").is_none(), "the short name is not unique");
 }
 
 #[test]

@@ -7,8 +7,8 @@ use regex::Regex;
 const PREFIX: &str = "topic.creation.";
 const DEFAULT: &str = "default";
 const SIZES: [Key; 2] = [
-    Key::required("replication.factor", KeyType::Short, "").at_least(-1),
-    Key::required("partitions", KeyType::Int, "").at_least(-1),
+    Key::optional("replication.factor", KeyType::Short, "").at_least(-1),
+    Key::optional("partitions", KeyType::Int, "").at_least(-1),
 ];
 
 /// A regular expression that must match a whole name, as in Java.
@@ -42,7 +42,7 @@ impl TopicCreation {
         let mut groups = Vec::new();
         for name in names.into_iter().filter(|name| *name != DEFAULT) {
             let prefix = format!("{PREFIX}{name}.");
-            problems.extend(config.problems(&prefix, &SIZES.map(|key| Key { required: false, ..key })));
+            problems.extend(config.problems(&prefix, &SIZES));
             let mut patterns = |what: &str| -> Vec<Regex> {
                 let key = format!("{prefix}{what}");
                 let all = config.list(&key).into_iter().map(|pattern| whole_match(&key, pattern));

@@ -1,6 +1,7 @@
 //! The life of a task: it opens, runs, and after a temporary failure waits and opens again.
 
 mod codec;
+mod commits;
 mod dead_letters;
 mod sink;
 mod source;

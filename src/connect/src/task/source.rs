@@ -1,4 +1,4 @@
-//! A source task. One half polls and converts while the other commits.
+//! A source task. This half polls and converts while the other one, `commits`, writes.
 //!
 //! For exactly-once delivery, a task first takes its transactional id, then checks that its configuration is still
 //! the newest, and only then reads its offsets. So whichever task can commit has seen all earlier commits.
@@ -8,36 +8,28 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use milena_client::{
-    Client, Delivery, PartitionIndex, Producer, ProducerRecord, Timestamp, TopicName, Transaction,
-    TransactionConfig, TransactionalProducer,
+    Client, PartitionIndex, Payload, Producer, Timestamp, TopicName, TransactionConfig, TransactionalProducer,
 };
 use milena_connect_api::{Config, Context, Error, Offsets, Opening, Record, Result, Source};
 use milena_runtime::sync::mpsc;
 use milena_runtime::{Shared, select};
-use milena_types::{ErrorCode, Instant};
+use milena_types::ErrorCode;
 
 use super::Task;
 use super::codec::{Codec, Rejection};
+use super::commits::{Converted, Outgoing, Output, Writer};
 use crate::change::Change;
 use crate::failure::{Failure, unavailable};
 use crate::settings::is;
 use crate::store::configs::{Configs, Target};
-use crate::store::offsets::{SourceOffsets, latest};
-use crate::store::{Store, ensure_topic};
+use crate::store::ensure_topic;
+use crate::store::offsets::latest;
 use crate::topic_creation::TopicCreation;
 
-/// The least time between two commits. A busy source fills larger transactions, and a quiet one does not wait.
-const COMMIT_SPACING: Duration = Duration::from_millis(50);
 /// The converted batches that wait for the next transaction.
 const QUEUED_BATCHES_MAX: usize = 2;
 const KNOWN_TOPICS_MAX: usize = 10_000;
-/// At least what a batch adds to one record, and what a record adds to one header.
-const RECORD_OVERHEAD: usize = 82;
-const HEADER_OVERHEAD: usize = 10;
-
-type Converted = (Vec<ProducerRecord>, Offsets);
 
 pub(super) async fn run(
     task: &Task,
@@ -98,7 +90,7 @@ async fn prepare<'t>(
         shows_records: config.flag("errors.log.include.messages") && config.flag("errors.log.enable"),
         committed: committed.clone(),
     };
-    Ok((reader, Writer { task, output, stores, interval, committed }))
+    Ok((reader, Writer { task, client, output, stores, interval, committed }))
 }
 
 /// Fences all tasks of earlier configurations, which may have shared the source's partitions in another way, and
@@ -177,7 +169,7 @@ impl Reader<'_> {
         }
     }
 
-    async fn convert(&mut self, record: Record) -> std::result::Result<Option<ProducerRecord>, Rejection> {
+    async fn convert(&mut self, record: Record) -> std::result::Result<Option<Outgoing>, Rejection> {
         let Some(record) = self.codec.transform(record, None)? else { return Ok(None) };
         let unsendable = |error| Rejection::new("KAFKA_PRODUCE", "", error);
         let topic = match self.topics.get(&record.topic) {
@@ -188,18 +180,17 @@ impl Reader<'_> {
             return Err(unsendable(Error::Data("its partition or timestamp is negative".to_owned())));
         }
         let (key, value, headers) = self.codec.encode(&record).await?;
+        let now = || self.task.runtime().clock.wall();
+        let payload =
+            Payload { timestamp: record.timestamp.map_or_else(now, Timestamp), key, value, headers };
         // the producer would refuse it too, but fail the transaction with it
-        let length = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
-        let of_headers =
-            headers.iter().map(|header| HEADER_OVERHEAD + header.key.len() + length(&header.value));
-        let size = RECORD_OVERHEAD + length(&key) + length(&value) + of_headers.sum::<usize>();
+        let size = payload.size_max();
         if size > self.record_bytes_max {
             let most = self.record_bytes_max;
             let reason = format!("it has {size} bytes, but producer.override.max.request.size is {most}");
             return Err(unsendable(Error::Data(reason)));
         }
-        let (partition, timestamp) = (record.partition.map(PartitionIndex), record.timestamp.map(Timestamp));
-        Ok(Some(ProducerRecord { topic, partition, timestamp, key, value, headers }))
+        Ok(Some(Outgoing { topic, partition: record.partition.map(PartitionIndex), payload }))
     }
 
     async fn add_topic(&mut self, name: &Arc<str>) -> Result<TopicName> {
@@ -219,97 +210,5 @@ impl Reader<'_> {
         }
         self.topics.insert(name.clone(), topic.clone());
         Ok(topic)
-    }
-}
-
-enum Output {
-    Transactions(Box<TransactionalProducer>),
-    Plain(Producer),
-}
-
-/// The records and offsets of one commit.
-enum Commit<'p> {
-    Transaction(Box<Transaction<'p>>),
-    Plain(&'p Producer, Vec<Delivery>),
-}
-
-impl Commit<'_> {
-    async fn send(&mut self, record: ProducerRecord) -> Result<()> {
-        match self {
-            Commit::Transaction(open) => _ = open.send(record).await.map_err(Failure::into_error)?,
-            Commit::Plain(producer, sent) => {
-                sent.push(producer.send(record).await.map_err(Failure::into_error)?)
-            }
-        }
-        Ok(())
-    }
-
-    /// Without a transaction, waits until all that was sent is stored.
-    async fn settle(&mut self) -> Result<()> {
-        if let Commit::Plain(_, sent) = self {
-            for delivery in sent.drain(..) {
-                delivery.await.map_err(Failure::into_error)?;
-            }
-        }
-        Ok(())
-    }
-
-    async fn finish(mut self, offsets: Vec<ProducerRecord>) -> Result<()> {
-        self.settle().await?;
-        for record in offsets {
-            self.send(record).await?;
-        }
-        match self {
-            Commit::Transaction(open) => open.commit().await.map_err(Failure::into_error),
-            Commit::Plain(..) => self.settle().await,
-        }
-    }
-}
-
-struct Writer<'t> {
-    task: &'t Task,
-    output: Output,
-    stores: Vec<Arc<Store<SourceOffsets>>>,
-    /// The least time that a transaction stays open.
-    interval: Duration,
-    committed: Shared<Offsets>,
-}
-
-impl Writer<'_> {
-    /// Returns when the queue is closed and empty.
-    async fn run(mut self, mut queue: mpsc::Receiver<Converted>) -> Result<()> {
-        let (runtime, name) = (self.task.runtime(), &self.task.id.connector);
-        let mut earliest = Instant::default();
-        while let Some(first) = queue.recv().await {
-            let mut commit = match &mut self.output {
-                Output::Transactions(producer) => {
-                    Commit::Transaction(Box::new(producer.begin().await.map_err(Failure::into_error)?))
-                }
-                Output::Plain(producer) => Commit::Plain(producer, Vec::new()),
-            };
-            let mut deadline = runtime.sleep_until(earliest.max(runtime.clock.now().after(self.interval)));
-            let (mut next, mut offsets) = (Some(first), Offsets::new());
-            while let Some((records, newer)) = next {
-                for record in records {
-                    commit.send(record).await?;
-                }
-                offsets.extend(newer);
-                next = select! {
-                    () = &mut deadline => None,
-                    next = queue.recv() => next,
-                };
-            }
-            let (offsets, mut records) = (latest(offsets), Vec::new());
-            for store in &self.stores {
-                let entries =
-                    offsets.iter().map(|position| store.with(|stored| stored.entry(name, position)));
-                records.extend(entries.map(|entry| store.record(entry)));
-            }
-            commit.finish(records).await?;
-            self.task.progressed();
-            self.committed.with_now(|untold| *untold = latest(untold.drain(..).chain(offsets)));
-            earliest = runtime.clock.now().after(COMMIT_SPACING);
-        }
-        Ok(())
     }
 }
