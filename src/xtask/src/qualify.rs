@@ -57,6 +57,21 @@ const SECTIONS: &[Section] = &[
         command: &["tests/streams/golden/run"],
     },
     Section {
+        name: "postgres",
+        shows: "the Postgres connectors log in, take snapshots, release the log of quiet tables and write all types",
+        command: &["tests/connect/postgres.py"],
+    },
+    Section {
+        name: "postgres-faults",
+        shows: "Postgres to topics to Postgres stays equal for ten minutes while workers and servers are killed",
+        command: &["tests/connect/faults.py"],
+    },
+    Section {
+        name: "debezium",
+        shows: "the Postgres source gives Debezium's events and continues from its offsets; their speed and memory",
+        command: &["tests/connect/debezium.py"],
+    },
+    Section {
         name: "verdicts",
         shows: "configuration values are accepted and refused as by Kafka 4.4's own classes",
         command: &["tests/golden/verdicts"],

@@ -154,6 +154,13 @@ impl Task {
             }
         };
         self.slot_confirmed = slot.map_or(0, |slot| slot.confirmed);
+        // no error, since some releases of Debezium advance the slot of a quiet table without storing an offset
+        if self.slot_confirmed > commit {
+            tracing::warn!(
+                "Another client has advanced the slot {} beyond the stored offset",
+                settings.slot.name
+            );
+        }
         self.position =
             start.position.unwrap_or(Position { commit, change: None, phase: Phase::AfterSnapshot, micros });
         if start.takes_snapshot {
