@@ -1,0 +1,57 @@
+//! What the application and the tasks of an instance tell each other: pause, stop, and the first failure.
+
+use milena_runtime::{Runtime, Shared, Signal};
+
+use crate::StreamsError;
+
+/// What the tasks should do.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Orders {
+    pub(crate) is_paused: bool,
+    pub(crate) is_stopping: bool,
+    /// The threads do not leave the group when they stop.
+    pub(crate) stays_in_group: bool,
+    /// Rises when the number of partitions of a topic changes. Then all tasks start again.
+    pub(crate) topics_version: u64,
+}
+
+pub(crate) struct Control {
+    status: Shared<(Orders, Option<StreamsError>)>,
+    /// Raised when the orders or the state of a task change.
+    pub(crate) changed: Signal,
+}
+
+impl Control {
+    pub(crate) fn new(runtime: &Runtime) -> Control {
+        Control { status: runtime.shared(Default::default()), changed: Signal::new() }
+    }
+
+    pub(crate) fn orders(&self) -> Orders {
+        self.status.with_now(|(orders, _)| *orders)
+    }
+
+    pub(crate) fn order(&self, change: impl FnOnce(&mut Orders)) {
+        self.status.with_now(|(orders, _)| change(orders));
+        self.changed.raise();
+    }
+
+    /// Stops the instance without a further commit. The first failure is kept.
+    pub(crate) fn fail(&self, error: StreamsError) {
+        self.status.with_now(|(orders, failure)| {
+            orders.is_stopping = true;
+            if failure.is_none() {
+                tracing::error!("the instance stops: {error}");
+                *failure = Some(error);
+            }
+        });
+        self.changed.raise();
+    }
+
+    pub(crate) fn outcome(&self) -> Result<(), StreamsError> {
+        self.status.with_now(|(_, failure)| failure.clone()).map_or(Ok(()), Err)
+    }
+
+    pub(crate) async fn until_stopping(&self) {
+        self.changed.until(|| self.orders().is_stopping).await;
+    }
+}

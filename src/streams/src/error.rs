@@ -1,0 +1,86 @@
+//! Why an instance stops, and which errors only make a thread start its tasks again.
+
+use milena_client::{ClientError, ProduceError, TransactionError};
+use milena_types::ErrorCode;
+
+/// Why an instance cannot start, or has stopped. Its uncommitted work is done again by the next owner of its tasks.
+#[derive(Clone, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum StreamsError {
+    /// A setting is unknown or invalid.
+    #[error("{0}")]
+    Config(String),
+    /// Topics are missing, or their partitions or offsets do not fit.
+    #[error("{0}")]
+    Topics(String),
+    /// The streams group has refused the instance.
+    #[error("{0}")]
+    Group(String),
+    /// A record could not be read, processed or written, and its handler says `fail`.
+    #[error("{0}")]
+    Record(String),
+    /// The state directory cannot be used.
+    #[error("state directory {path}: {reason}")]
+    State {
+        /// The directory.
+        path: String,
+        /// What is wrong.
+        reason: String,
+    },
+    /// A request failed for good.
+    #[error(transparent)]
+    Client(#[from] ClientError),
+    /// Records cannot be written or committed.
+    #[error(transparent)]
+    Write(#[from] TransactionError),
+}
+
+/// An error of work that is not committed yet.
+#[derive(Debug)]
+pub(crate) enum Setback {
+    /// The work is dropped and done again.
+    Retry(String),
+    Fatal(StreamsError),
+}
+
+/// Whether the cluster may answer differently later, although the client has given up.
+pub(crate) fn is_temporary(error: &ClientError) -> bool {
+    error.is_retriable() || matches!(error, ClientError::TimedOut { .. })
+}
+
+impl From<StreamsError> for Setback {
+    fn from(error: StreamsError) -> Setback {
+        Setback::Fatal(error)
+    }
+}
+
+impl From<ClientError> for Setback {
+    fn from(error: ClientError) -> Setback {
+        use ErrorCode::{GroupIdNotFound, IllegalGeneration, StaleMemberEpoch, UnknownMemberId};
+        let has_moved = matches!(
+            error.code(),
+            Some(GroupIdNotFound | IllegalGeneration | StaleMemberEpoch | UnknownMemberId)
+        );
+        if has_moved || is_temporary(&error) {
+            Setback::Retry(error.to_string())
+        } else {
+            Setback::Fatal(error.into())
+        }
+    }
+}
+
+impl From<TransactionError> for Setback {
+    fn from(error: TransactionError) -> Setback {
+        match error {
+            error if error.is_retriable() => Setback::Retry(error.to_string()),
+            TransactionError::Client(error) => error.into(),
+            error => Setback::Fatal(error.into()),
+        }
+    }
+}
+
+impl From<ProduceError> for Setback {
+    fn from(error: ProduceError) -> Setback {
+        TransactionError::from(error).into()
+    }
+}

@@ -1,0 +1,134 @@
+//! What all threads of an instance share, and its work in the background.
+
+use std::collections::BTreeMap;
+use std::mem::take;
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_client::{Client, ClientError, Cluster, Offset, TaskId, TopicName, TopicPartition};
+use milena_runtime::{Lane, Runtime, Shared, Task};
+use milena_streams_core::{StoreSpec, Subtopology, Topology};
+
+use crate::config::Budget;
+use crate::control::Control;
+use crate::error::Setback;
+use crate::fetcher::Fetcher;
+use crate::metrics::Reports;
+use crate::state::State;
+use crate::{StreamsConfig, StreamsError};
+
+/// The pause after a temporary error that the client's own retries have not overcome.
+pub(crate) const BACKOFF: Duration = Duration::from_millis(200);
+/// How often the numbers of partitions are looked up.
+const METADATA_MAX_AGE: Duration = Duration::from_secs(300);
+
+pub(crate) struct Instance {
+    pub(crate) runtime: Runtime,
+    pub(crate) client: Client,
+    pub(crate) topology: Topology,
+    pub(crate) config: StreamsConfig,
+    pub(crate) budget: Budget,
+    pub(crate) control: Arc<Control>,
+    pub(crate) state: Arc<State>,
+    pub(crate) changelogs: Fetcher,
+    pub(crate) reports: Shared<Reports>,
+    /// The number of partitions of each topic that was described.
+    pub(crate) partitions: Shared<BTreeMap<TopicName, i32>>,
+    /// The committed offsets in repartition topics, below which the records have not been deleted yet.
+    pub(crate) purgeable: Shared<BTreeMap<TopicPartition, Offset>>,
+}
+
+/// A task that only waits and changes memory. It ends when this is dropped.
+pub(crate) struct Job(Task);
+
+impl Drop for Job {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+/// The name of a store in the state directory and in metrics.
+pub(crate) fn store_name(task: Option<&TaskId>, spec: &StoreSpec) -> String {
+    match task.filter(|_| !spec.global) {
+        Some(task) => format!("{task}.{}", spec.name),
+        None => format!("global.{}", spec.name),
+    }
+}
+
+impl Instance {
+    pub(crate) fn job(&self, name: &'static str, work: impl Future<Output = ()> + Send + 'static) -> Job {
+        Job(self.runtime.spawn(Lane::Data, name, work))
+    }
+
+    /// The subtopology of a task, with its index.
+    pub(crate) fn subtopology(&self, task: &TaskId) -> Result<(usize, &Subtopology), StreamsError> {
+        let found = task
+            .subtopology
+            .parse()
+            .ok()
+            .and_then(|at: usize| Some((at, self.topology.subtopologies().get(at)?)));
+        found.ok_or_else(|| {
+            StreamsError::Group(format!("the group has assigned task {task}, which is not in the topology"))
+        })
+    }
+
+    /// Decides what follows an error of `what`: waits for the next attempt and returns true, or fails the instance.
+    pub(crate) async fn may_retry(&self, what: &str, setback: Setback) -> bool {
+        match setback {
+            Setback::Retry(reason) => {
+                tracing::warn!("{what} starts again: {reason}");
+                self.runtime.sleep(BACKOFF).await;
+                true
+            }
+            Setback::Fatal(error) => {
+                self.control.fail(error);
+                false
+            }
+        }
+    }
+
+    /// Asks a broker about `topics`, and remembers their numbers of partitions.
+    pub(crate) async fn describe(&self, topics: &[TopicName]) -> Result<Cluster, ClientError> {
+        let cluster = self.client.describe_topics(topics).await?;
+        let has_changed = self.partitions.with_now(|known| {
+            let counts = cluster.topics.iter().map(|(topic, info)| (topic, info.partitions.len() as i32));
+            counts
+                .filter(|(topic, count)| {
+                    known.insert((*topic).clone(), *count).is_some_and(|old| old != *count)
+                })
+                .count()
+                > 0
+        });
+        if has_changed {
+            self.control.order(|orders| orders.topics_version += 1);
+        }
+        Ok(cluster)
+    }
+
+    pub(crate) fn partition_count(&self, topic: &TopicName) -> Option<i32> {
+        self.partitions.with_now(|known| known.get(topic).copied()).filter(|count| *count > 0)
+    }
+
+    /// Notices topics that have got more partitions.
+    pub(crate) async fn watch_topics(self: Arc<Instance>) {
+        loop {
+            self.runtime.sleep(METADATA_MAX_AGE).await;
+            let topics = self.partitions.with_now(|known| Vec::from_iter(known.keys().cloned()));
+            if let Err(error) = self.describe(&topics).await {
+                tracing::warn!("{error}");
+            }
+        }
+    }
+
+    /// Deletes the processed records of repartition topics, which have no retention.
+    pub(crate) async fn purge(self: Arc<Instance>) {
+        loop {
+            self.runtime.sleep(self.config.purge_interval).await;
+            for (at, offset) in self.purgeable.with_now(take) {
+                if let Err(error) = self.client.delete_records(&[(at, offset)].into()).await {
+                    tracing::warn!("processed records stay until the next commit and purge: {error}");
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,227 @@
+//! The heartbeats of one stream thread, in a task of their own so that slow records do not end its session.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_client::{
+    ClientError, GroupMetadata, StreamsAssignment, StreamsMember, StreamsMemberConfig, StreamsStatus, Tasks,
+};
+use milena_runtime::sync::Notify;
+use milena_runtime::{Lane, Shared, Task};
+use milena_types::{ErrorCode, Instant};
+
+use crate::StreamsError;
+use crate::instance::Instance;
+
+/// The time between heartbeats while the member waits for tasks that are about to come.
+const EAGER_INTERVAL: Duration = Duration::from_millis(500);
+/// How long after a change further changes are likely.
+const EAGER_SPAN: Duration = Duration::from_secs(6);
+/// How long topics may be missing.
+const MISSING_TOPICS_MAX: Duration = Duration::from_secs(60);
+/// How long a thread that stops tries to tell the group.
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// What the thread and its heartbeats know of each other.
+#[derive(Default)]
+struct Standing {
+    /// `None` until the group has settled what this member does.
+    assigned: Option<Tasks>,
+    /// The thread has not seen the assignment yet.
+    is_new: bool,
+    /// The tasks that the thread may be running.
+    running: Tasks,
+    member: Option<GroupMetadata>,
+    /// The group has removed the member. It joins again when the thread has dropped its tasks; otherwise those could
+    /// be committed with the new epoch.
+    is_lost: bool,
+    /// When the thread last started to process records, unless it has finished that.
+    busy_since: Option<Instant>,
+    is_leaving: bool,
+}
+
+/// The thread's side.
+pub(crate) struct Membership {
+    standing: Shared<Standing>,
+    changed: Arc<Notify>,
+    task: Task,
+}
+
+impl Membership {
+    /// Joins the group. `thread` is notified of each new assignment.
+    pub(crate) fn join(
+        instance: &Arc<Instance>,
+        config: StreamsMemberConfig,
+        thread: &Arc<Notify>,
+    ) -> Membership {
+        let (standing, changed) = (instance.runtime.shared(Standing::default()), Arc::new(Notify::new()));
+        let heartbeats = Heartbeats {
+            instance: instance.clone(),
+            member: StreamsMember::new(&instance.client.with_own_connections(), config),
+            standing: standing.clone(),
+            changed: changed.clone(),
+            thread: thread.clone(),
+            last_change: instance.runtime.clock.now(),
+            missing_since: None,
+        };
+        let task = instance.runtime.spawn(Lane::Control, "streams-heartbeat", heartbeats.run());
+        Membership { standing, changed, task }
+    }
+
+    pub(crate) fn has_news(&self) -> bool {
+        self.standing.with_now(|standing| standing.is_new || standing.is_lost)
+    }
+
+    /// The membership with which to commit.
+    pub(crate) fn member(&self) -> Option<GroupMetadata> {
+        self.standing.with_now(|standing| standing.member.clone())
+    }
+
+    pub(crate) fn set_busy(&self, since: Option<Instant>) {
+        self.standing.with_now(|standing| standing.busy_since = since);
+    }
+
+    /// The tasks to run from now on; `None` means none, until the group has settled. The thread has committed its
+    /// work and must not continue any other task, because the group may give it away at once.
+    pub(crate) fn accept(&self) -> Option<Tasks> {
+        let (assigned, has_changed) = self.standing.with_now(|standing| {
+            let running = standing.assigned.clone().unwrap_or_default();
+            let has_changed = standing.is_lost || running != standing.running;
+            (standing.running, standing.is_new, standing.is_lost) = (running, false, false);
+            (standing.assigned.clone(), has_changed)
+        });
+        if has_changed {
+            self.changed.notify_one();
+        }
+        assigned
+    }
+
+    pub(crate) async fn leave(self) {
+        self.standing.with_now(|standing| standing.is_leaving = true);
+        self.changed.notify_one();
+        self.task.join().await;
+    }
+}
+
+struct Heartbeats {
+    instance: Arc<Instance>,
+    member: StreamsMember,
+    standing: Shared<Standing>,
+    changed: Arc<Notify>,
+    thread: Arc<Notify>,
+    last_change: Instant,
+    missing_since: Option<Instant>,
+}
+
+impl Heartbeats {
+    async fn run(mut self) {
+        let runtime = self.instance.runtime.clone();
+        while !self.standing.with_now(|standing| standing.is_leaving) {
+            let pause = self.beat().await;
+            // a change is reported before the pause is over
+            _ = runtime.timeout(pause, self.changed.notified()).await;
+        }
+        if self.instance.control.orders().stays_in_group {
+            return;
+        }
+        // if the request is lost, the session ends later
+        if let Ok(Err(error)) = runtime.timeout(LEAVE_TIMEOUT, self.member.leave()).await {
+            tracing::warn!("the group was not told that this member leaves: {error}");
+        }
+    }
+
+    /// Sends a heartbeat if the thread is well. Returns the time until the next.
+    async fn beat(&mut self) -> Duration {
+        let (now, limit) = (self.instance.runtime.clock.now(), self.instance.config.max_poll_interval);
+        let (running, is_silent) = self.standing.with_now(|standing| {
+            let is_stuck = standing.busy_since.is_some_and(|since| now.since(since) > limit);
+            (standing.running.clone(), standing.is_lost || is_stuck)
+        });
+        if is_silent {
+            return EAGER_INTERVAL;
+        }
+        match self.member.heartbeat(&running).await {
+            Ok(answer) => self.answered(answer),
+            Err(error) => {
+                self.failed(error);
+                EAGER_INTERVAL
+            }
+        }
+    }
+
+    fn answered(&mut self, answer: StreamsAssignment) -> Duration {
+        let now = self.instance.runtime.clock.now();
+        if let Err(error) = self.check_statuses(&answer, now) {
+            self.instance.control.fail(error);
+        }
+        let is_settled = answer.statuses.is_empty() || answer.tasks != Tasks::default();
+        let (assigned, member) = (is_settled.then_some(answer.tasks), self.member.group_metadata());
+        self.standing.with_now(|standing| {
+            if standing.member != member || !is_settled {
+                self.last_change = now;
+            }
+            standing.member = member;
+            if standing.assigned != assigned {
+                (standing.assigned, standing.is_new, self.last_change) = (assigned, true, now);
+                self.thread.notify_one();
+            }
+        });
+        match now.since(self.last_change) < EAGER_SPAN {
+            true => answer.heartbeat_interval.min(EAGER_INTERVAL),
+            false => answer.heartbeat_interval,
+        }
+    }
+
+    fn check_statuses(&mut self, answer: &StreamsAssignment, now: Instant) -> Result<(), StreamsError> {
+        let missing_since = self.missing_since.take();
+        for (status, detail) in &answer.statuses {
+            match status {
+                StreamsStatus::IncorrectlyPartitionedTopics => {
+                    return Err(StreamsError::Topics(detail.clone()));
+                }
+                StreamsStatus::ShutdownApplication | StreamsStatus::StaleTopology => {
+                    return Err(StreamsError::Group(detail.clone()));
+                }
+                StreamsStatus::MissingSourceTopics | StreamsStatus::MissingInternalTopics => {
+                    if missing_since.is_none() {
+                        tracing::info!("the group waits for topics: {detail}");
+                    }
+                    if now.since(*self.missing_since.insert(missing_since.unwrap_or(now)))
+                        > MISSING_TOPICS_MAX
+                    {
+                        return Err(StreamsError::Topics(detail.clone()));
+                    }
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn failed(&mut self, error: ClientError) {
+        let was_member = self.standing.with_now(|standing| standing.member.is_some());
+        let is_removed = was_member && self.member.group_metadata().is_none();
+        if is_removed {
+            self.standing.with_now(|standing| {
+                (standing.assigned, standing.member, standing.is_lost) = (None, None, true)
+            });
+            self.thread.notify_one();
+        }
+        if (is_removed && error.code() != Some(ErrorCode::FencedInstanceId))
+            || crate::error::is_temporary(&error)
+        {
+            return tracing::warn!("{error}");
+        }
+        let advice = match error.code() {
+            Some(ErrorCode::UnsupportedVersion) | None => {
+                "; streams groups need Milena, or Apache Kafka 4.2 or newer"
+            }
+            Some(ErrorCode::GroupIdNotFound) => "; a group of another type has this id and still has members",
+            Some(ErrorCode::InvalidRequest) => {
+                "; after a change of the topology, reset the application or give it a new id"
+            }
+            _ => "",
+        };
+        self.instance.control.fail(StreamsError::Group(format!("{error}{advice}")));
+    }
+}

@@ -1,0 +1,118 @@
+//! Merges runs, so that lookups read few of them and replaced values leave the disk.
+
+use std::sync::Arc;
+
+use super::directory::Directory;
+use super::run::{Cursor, DiskError, Run};
+use super::run_writer::RunWriter;
+use super::table::is_expired;
+
+/// A run is merged with all newer ones when those are this many times as large.
+const GROWTH: u64 = 3;
+/// The same while a store is restored, which reads nothing.
+const GROWTH_IN_RESTORE: u64 = 40;
+/// A merge reads at most this many runs.
+const WIDTH_MAX: usize = 48;
+/// A store with this many runs gets no further one before a merge.
+pub(super) const RUNS_MAX: usize = 2 * WIDTH_MAX;
+
+/// How many of the newest runs to merge, if any. `sizes` starts with the newest. Pure.
+pub(super) fn due(sizes: &[u64], is_restoring: bool) -> Option<usize> {
+    if sizes.len() >= WIDTH_MAX {
+        return Some(WIDTH_MAX);
+    }
+    let growth = if is_restoring { GROWTH_IN_RESTORE } else { GROWTH };
+    let (mut newer, mut count) = (0, None);
+    for (index, size) in sizes.iter().enumerate() {
+        if index > 0 && newer >= size * growth {
+            count = Some(index + 1);
+        }
+        newer += size;
+    }
+    count
+}
+
+/// The input of a merge.
+pub(super) struct Merge {
+    /// Newest first.
+    pub(super) runs: Vec<Arc<Run>>,
+    /// Whether no older run exists, so that deleted keys need no entry.
+    pub(super) is_complete: bool,
+    /// Segments below this one are dropped.
+    pub(super) expired: u64,
+}
+
+/// The result of a merge.
+pub(super) enum Merged {
+    Run(Option<Run>),
+    /// The next start removes what was written.
+    Cancelled,
+}
+
+impl Merge {
+    pub(super) async fn run(
+        &self,
+        directory: &Directory,
+        is_cancelled: impl Fn() -> bool,
+    ) -> Result<Merged, DiskError> {
+        // sorted so that the lowest key, in its newest version, is last
+        let mut cursors: Vec<Box<(usize, Cursor)>> = Vec::new();
+        for (age, run) in self.runs.iter().enumerate() {
+            advance(Box::new((age, Cursor::new(run.clone()))), &mut cursors).await?;
+        }
+        let (mut writer, mut deleted, mut steps) = (RunWriter::new(directory), None::<Vec<u8>>, 0_u64);
+        while let Some(cursor) = cursors.pop() {
+            let (key, value) = (cursor.1.entries.key(), cursor.1.entries.value());
+            let is_replaced = writer.has_just_written(key) || deleted.as_deref() == Some(key);
+            if !is_replaced && !is_expired(key, self.expired) {
+                match value.is_none() && self.is_complete {
+                    true => key.clone_into(deleted.get_or_insert_default()),
+                    false => writer.push(key, value).await?,
+                }
+            }
+            advance(cursor, &mut cursors).await?;
+            steps += 1;
+            if steps % 4096 == 0 {
+                directory.runtime.tasks.yield_now().await;
+                if is_cancelled() {
+                    return Ok(Merged::Cancelled);
+                }
+            }
+        }
+        writer.finish().await.map(Merged::Run)
+    }
+}
+
+#[expect(clippy::vec_box, reason = "each entry moves a cursor within the list")]
+async fn advance(
+    mut cursor: Box<(usize, Cursor)>,
+    sorted: &mut Vec<Box<(usize, Cursor)>>,
+) -> Result<(), DiskError> {
+    if cursor.1.advance().await? {
+        let rank = (cursor.1.entries.key(), cursor.0);
+        let at = sorted.partition_point(|other| (other.1.entries.key(), other.0) > rank);
+        sorted.insert(at, cursor);
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn few_runs_stay_and_each_byte_is_written_a_few_times() {
+        let (mut sizes, mut written) = (Vec::new(), 0);
+        for _ in 0..4000 {
+            sizes.insert(0, 1);
+            while let Some(count) = due(&sizes, false) {
+                let merged: u64 = sizes.drain(..count).sum();
+                written += merged;
+                sizes.insert(0, merged);
+            }
+            assert!(sizes.len() <= 18, "{sizes:?}");
+        }
+        assert!(written <= 5 * 4000, "{written}");
+        assert_eq!(due(&[1; 40], true), None);
+    }
+}

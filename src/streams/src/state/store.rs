@@ -1,0 +1,222 @@
+//! One partition of a store: reads of its committed state, and the claim of its only writer.
+
+use std::mem::take;
+use std::ops::Bound;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use milena_runtime::{Shared, io};
+use milena_streams_core::{Read, Store, StoreError};
+
+use super::Common;
+use super::block::KeyHash;
+use super::layers::Layers;
+use super::manifest::Position;
+use super::run::{DiskError, Run};
+use super::table::{Entry, Small, Span, Table};
+use crate::{Role, StreamsError};
+
+/// A scan takes at most this many entries from each layer at once.
+const PAGE_MAX: usize = 1024;
+
+/// The committed state of a store.
+pub(crate) struct LocalStore {
+    pub(super) name: String,
+    pub(super) layers: Shared<Layers>,
+    pub(super) common: Arc<Common>,
+}
+
+impl LocalStore {
+    /// Changes the layers, and accounts for their memory.
+    pub(super) fn change<R>(&self, change: impl FnOnce(&mut Layers) -> R) -> R {
+        let result = self.layers.with_now(|layers| {
+            let (before, result) = (layers.memory(), change(layers));
+            self.common.used.with_now(|used| *used = *used + layers.memory() - before);
+            result
+        });
+        self.common.changed.raise();
+        result
+    }
+
+    pub(crate) fn role(&self) -> Option<Role> {
+        self.layers.with_now(|layers| layers.role)
+    }
+
+    fn get(&self, key: Small) -> Read<'_, Option<Bytes>> {
+        let found = self.layers.with_now(|layers| {
+            let in_memory = layers.table.get(&key).or_else(|| layers.saving.as_ref()?.get(&key));
+            in_memory.or_else(|| layers.runs.is_empty().then_some(None)).ok_or_else(|| layers.runs.clone())
+        });
+        match found {
+            Ok(value) => Read::Ready(Ok(value)),
+            Err(runs) => Read::Wait(Box::pin(async move {
+                get_from_runs(&runs, &key).await.map_err(|error| self.read_failed(error))
+            })),
+        }
+    }
+
+    async fn scan(
+        &self,
+        uncommitted: Option<&Shared<Changes>>,
+        mut rest: Option<Span>,
+        limit: usize,
+    ) -> Result<Vec<(Bytes, Bytes)>, StoreError> {
+        let (mut found, mut size) = (Vec::new(), limit.min(PAGE_MAX));
+        while let Some(span) = rest.filter(|_| found.len() < limit) {
+            let mut pages =
+                Vec::from_iter(uncommitted.map(|all| all.with_now(|all| all.table.page(&span, size))));
+            let runs = self.layers.with_now(|layers| {
+                pages.push(layers.table.page(&span, size));
+                pages.extend(layers.saving.as_ref().map(|table| table.page(&span, size)));
+                layers.runs.clone()
+            });
+            for run in runs.iter() {
+                pages.push(run.page(&span, size).await.map_err(|error| self.read_failed(error))?);
+            }
+            rest = span.overlay(pages, size, &mut found);
+            // the pages had deleted keys
+            size = PAGE_MAX.min(2 * size);
+        }
+        found.truncate(limit);
+        Ok(found)
+    }
+
+    fn read_failed(&self, error: DiskError) -> StoreError {
+        let is_damaged =
+            !matches!(&error, DiskError::Io(error) if error.kind() != io::ErrorKind::UnexpectedEof);
+        let advice = if is_damaged { "; the next start restores it from its changelog" } else { "" };
+        let reason = format!("store {} cannot be read: {error}{advice}", self.name);
+        self.layers.with_now(|layers| layers.is_damaged |= is_damaged);
+        self.common
+            .control
+            .fail(StreamsError::State { path: self.common.path.clone(), reason: reason.clone() });
+        StoreError(reason)
+    }
+}
+
+async fn get_from_runs(runs: &[Arc<Run>], key: &Small) -> Result<Option<Bytes>, DiskError> {
+    let hash = KeyHash::of(key);
+    for run in runs {
+        if let Some(value) = run.get(key, hash).await? {
+            return Ok(value);
+        }
+    }
+    Ok(None)
+}
+
+/// What a task has written to a store since its last commit.
+#[derive(Default)]
+pub(crate) struct Changes {
+    pub(crate) table: Table,
+    pub(crate) expired: u64,
+}
+
+/// A store as tasks and queries see it. Without changes of its own, it can only be read.
+#[derive(Clone)]
+pub(crate) struct View {
+    store: Arc<LocalStore>,
+    uncommitted: Option<Shared<Changes>>,
+}
+
+impl View {
+    pub(crate) fn committed(store: Arc<LocalStore>) -> View {
+        View { store, uncommitted: None }
+    }
+
+    pub(crate) fn uncommitted_bytes(&self) -> usize {
+        self.with_changes(|changes| changes.table.bytes()).unwrap_or(0)
+    }
+
+    /// Removes the changes. The store must not be read until they are applied.
+    pub(crate) fn take_changes(&self) -> Changes {
+        self.with_changes(take).unwrap_or_default()
+    }
+
+    fn with_changes<R>(&self, enter: impl FnOnce(&mut Changes) -> R) -> Option<R> {
+        self.uncommitted.as_ref().map(|changes| changes.with_now(enter))
+    }
+}
+
+impl Store for View {
+    fn get(&self, key: &[u8]) -> Read<'_, Option<Bytes>> {
+        let key = Small::new(key);
+        match self.with_changes(|changes| changes.table.get(&key)).flatten() {
+            Some(value) => Read::Ready(Ok(value)),
+            None => self.store.get(key),
+        }
+    }
+
+    fn scan(
+        &self,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        reverse: bool,
+        limit: usize,
+    ) -> Read<'_, Vec<(Bytes, Bytes)>> {
+        Read::Wait(Box::pin(self.store.scan(self.uncommitted.as_ref(), Span::new(from, to, reverse), limit)))
+    }
+
+    fn put(&mut self, key: &[u8], value: Option<&[u8]>) {
+        self.with_changes(|changes| changes.table.put((Small::new(key), value.map(Small::new))));
+    }
+
+    fn expire(&mut self, segment: u64) {
+        self.with_changes(|changes| changes.expired = changes.expired.max(segment));
+    }
+}
+
+/// The right to write a store. One task has it at a time.
+pub(crate) struct Claim(pub(super) Arc<LocalStore>);
+
+impl Claim {
+    pub(crate) fn store(&self) -> &Arc<LocalStore> {
+        &self.0
+    }
+
+    /// A view whose writes stay in memory until they are applied.
+    pub(crate) fn working_view(&self) -> View {
+        View { store: self.0.clone(), uncommitted: Some(self.0.common.runtime.shared(Changes::default())) }
+    }
+
+    pub(crate) fn set_role(&self, role: Role) {
+        self.0.change(|layers| (layers.role, layers.lag) = (Some(role), 0));
+    }
+
+    pub(crate) fn set_lag(&self, lag: u64) {
+        self.0.layers.with_now(|layers| layers.lag = lag);
+    }
+
+    pub(crate) fn position(&self) -> Position {
+        self.0.layers.with_now(|layers| layers.position.clone())
+    }
+
+    /// Empties the store, for a restore from the topic with this id.
+    pub(crate) fn start_over(&self, topic_id: String) {
+        self.0.change(|layers| {
+            layers.wipe();
+            layers.position.topic_id = topic_id;
+        });
+    }
+
+    /// Has the store emptied when the instance has stopped.
+    pub(crate) fn discard(&self) {
+        self.0.change(|layers| layers.is_damaged = true);
+    }
+
+    /// Adds committed changes. `end`: the partition and offset of the changelog up to which the store is complete.
+    pub(crate) fn apply(&self, entries: impl Iterator<Item = Entry>, expired: u64, end: Option<(i32, i64)>) {
+        let now = self.0.common.runtime.clock.now();
+        self.0.change(|layers| {
+            layers.apply(entries, now);
+            layers.expired = layers.expired.max(expired);
+            layers.position.offsets.extend(end);
+        });
+    }
+}
+
+impl Drop for Claim {
+    fn drop(&mut self) {
+        let now = self.0.common.runtime.clock.now();
+        self.0.change(|layers| (layers.role, layers.unused_since) = (None, now));
+    }
+}

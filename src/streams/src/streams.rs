@@ -1,0 +1,164 @@
+//! The handle of a running instance.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use milena_client::Client;
+use milena_runtime::{Lane, Shared};
+use milena_streams_core::Topology;
+
+use crate::control::Control;
+use crate::fetcher::Fetcher;
+use crate::instance::Instance;
+use crate::metrics::{Reports, ThreadReport};
+use crate::state::{State, StateOptions};
+use crate::{Metrics, Status, StreamsConfig, StreamsError, restore, thread, topics};
+
+/// One instance of an application. All instances with the same application id share its tasks.
+///
+/// It works in the background until it is closed or fails. If it is dropped, it closes without being waited for.
+#[must_use = "an instance that is dropped closes"]
+pub struct Streams {
+    pub(crate) instance: Arc<Instance>,
+    has_ended: Shared<bool>,
+}
+
+impl Streams {
+    /// Checks the settings and the topics, opens the state directory, and starts the threads. The instance has its
+    /// own connections, with the settings of `client`. Source, sink and dead-letter topics must exist.
+    pub async fn start(
+        client: &Client,
+        topology: Topology,
+        config: StreamsConfig,
+    ) -> Result<Streams, StreamsError> {
+        config.check()?;
+        let (runtime, client, budget) = (client.runtime(), client.with_own_connections(), config.budget());
+        topics::check(&client, &topology, &config).await?;
+        if let Some(count) = config.standby_replicas {
+            topics::set_standby_replicas(&client, topology.application_id(), count).await?;
+        }
+        let options = StateOptions {
+            path: format!("{}/{}", config.state_dir.trim_end_matches('/'), topology.application_id()),
+            table_bytes: budget.tables,
+            index_bytes: budget.indexes,
+            save_interval: config.save_interval,
+            cleanup_delay: config.cleanup_delay,
+        };
+        // a topology with only global tables has no tasks
+        let threads = if topology.subtopologies().is_empty() { 0 } else { config.threads };
+        let control = Arc::new(Control::new(runtime));
+        let instance = Arc::new(Instance {
+            runtime: runtime.clone(),
+            state: State::open(runtime, &control, options).await?,
+            changelogs: Fetcher::start(&client, budget.changelogs),
+            reports: runtime
+                .shared(Reports { threads: vec![ThreadReport::default(); threads], ..Reports::default() }),
+            partitions: runtime.shared(BTreeMap::new()),
+            purgeable: runtime.shared(BTreeMap::new()),
+            client,
+            topology,
+            config,
+            budget,
+            control,
+        });
+        let has_ended = runtime.shared(false);
+        runtime.spawn(Lane::Data, "streams", run(instance.clone(), threads, has_ended.clone()));
+        Ok(Streams { instance, has_ended })
+    }
+
+    /// The topology that it runs.
+    pub fn topology(&self) -> &Topology {
+        &self.instance.topology
+    }
+
+    /// What it is doing.
+    pub fn status(&self) -> Status {
+        let (orders, globals) = (self.instance.control.orders(), self.topology().global_stores().len());
+        let is_running = self
+            .instance
+            .reports
+            .with_now(|reports| reports.is_running() && reports.loaded_globals == globals);
+        match orders {
+            _ if orders.is_stopping => Status::Stopped,
+            _ if !is_running => Status::Rebalancing,
+            _ if orders.is_paused => Status::Paused,
+            _ => Status::Running,
+        }
+    }
+
+    /// Its tasks, stores and counters.
+    pub fn metrics(&self) -> Metrics {
+        let (totals, state) =
+            (self.instance.reports.with_now(|reports| reports.totals()), &self.instance.state);
+        Metrics {
+            status: self.status(),
+            stores: state.metrics(),
+            state_memory_bytes: state.memory(),
+            ..totals
+        }
+    }
+
+    /// Waits until the tasks that it has for now are restored, or until it fails.
+    pub async fn until_running(&self) -> Result<(), StreamsError> {
+        self.instance.control.changed.until(|| self.status() != Status::Rebalancing).await;
+        self.instance.control.outcome()
+    }
+
+    /// Waits until the instance has stopped, and returns its failure if it had one. The wait can be cancelled.
+    pub async fn until_stopped(&self) -> Result<(), StreamsError> {
+        self.instance.control.changed.until(|| self.has_ended.with_now(|has_ended| *has_ended)).await;
+        self.instance.control.outcome()
+    }
+
+    /// Stops processing and punctuation, within a few milliseconds of work. What was processed is committed. The
+    /// instance keeps its tasks, restores stores and answers queries.
+    pub fn pause(&self) {
+        self.instance.control.order(|orders| orders.is_paused = true);
+    }
+
+    /// Ends a pause.
+    pub fn resume(&self) {
+        self.instance.control.order(|orders| orders.is_paused = false);
+    }
+
+    /// Commits, leaves the group, saves the stores and releases the state directory. Returns the failure of the
+    /// instance if it had one. Without a reachable broker, this takes a few times the client's `api_timeout`.
+    pub async fn close(&self) -> Result<(), StreamsError> {
+        self.instance.control.order(|orders| orders.is_stopping = true);
+        self.until_stopped().await
+    }
+
+    /// Like [`Streams::close`], but its tasks wait for an instance with the same state directory until the group's
+    /// session timeout. So a restart moves no task and restores nothing.
+    pub async fn close_for_restart(&self) -> Result<(), StreamsError> {
+        self.instance.control.order(|orders| orders.stays_in_group |= !orders.is_stopping);
+        self.close().await
+    }
+}
+
+impl Drop for Streams {
+    fn drop(&mut self) {
+        self.instance.control.order(|orders| orders.is_stopping = true);
+    }
+}
+
+async fn run(instance: Arc<Instance>, threads: usize, has_ended: Shared<bool>) {
+    let mut jobs = vec![
+        instance.job("streams-purge", instance.clone().purge()),
+        instance.job("streams-topics", instance.clone().watch_topics()),
+    ];
+    for spec in instance.topology.global_stores() {
+        jobs.push(instance.job("streams-global", restore::follow_global(instance.clone(), spec.clone())));
+    }
+    let start =
+        |number| instance.runtime.spawn(Lane::Data, "streams-thread", thread::run(instance.clone(), number));
+    let threads: Vec<_> = (1..=threads).map(start).collect();
+    instance.control.until_stopping().await;
+    for thread in threads {
+        thread.join().await;
+    }
+    drop(jobs);
+    instance.state.close().await;
+    has_ended.with_now(|has_ended| *has_ended = true);
+    instance.control.changed.raise();
+}

@@ -1,0 +1,345 @@
+//! A task that processes records: its inputs, its operators, and what it contributes to a commit.
+
+use std::mem::take;
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_batch::Codecs;
+use milena_client::{
+    CommittedOffset, CommittedOffsets, Delivery, Offset, Payload, TaskId, Timestamp, TopicPartition,
+};
+use milena_runtime::sync::Notify;
+use milena_streams_core::{
+    Counters, ErrorKind, Origin, Output, Store, StoreSpec, Task, TaskError, TaskOptions,
+};
+use milena_types::{ErrorCode, Instant};
+
+use super::choice::{Choice, choose};
+use super::input::Reader;
+use super::outbox::Outbox;
+use super::writer::Unit;
+use crate::error::Setback;
+use crate::fetcher::Fetcher;
+use crate::instance::{Instance, store_name};
+use crate::restore::{Prepared, reset_offset};
+use crate::state::{Changes, Claim, View};
+use crate::{Handler, Role, StreamsError};
+
+/// A task gives way to the others after about this time, or this many records or bytes.
+const SLICE_TIME: Duration = Duration::from_millis(5);
+const SLICE_RECORDS_MAX: usize = 2048;
+const SLICE_BYTES_MAX: usize = 256 << 10;
+/// The default of `offset.metadata.max.bytes`.
+const METADATA_MAX: usize = 4096;
+
+/// What a thread lends its tasks.
+pub(super) struct Tools {
+    pub(super) instance: Arc<Instance>,
+    pub(super) fetcher: Fetcher,
+    /// Wakes the thread.
+    pub(super) wake: Arc<Notify>,
+    pub(super) outbox: Outbox,
+    pub(super) codecs: Codecs,
+}
+
+struct OwnStore {
+    spec: StoreSpec,
+    claim: Claim,
+    view: View,
+    /// During a commit: the changes, the result of their last changelog record, and the offset after it.
+    committing: Changes,
+    delivery: Option<Delivery>,
+    end: Option<i64>,
+}
+
+pub(super) struct ActiveTask {
+    id: TaskId,
+    subtopology: usize,
+    task: Task,
+    readers: Vec<Reader>,
+    stores: Vec<OwnStore>,
+    /// Whether there is something to commit.
+    pub(super) is_dirty: bool,
+    /// The records of the next slice.
+    slice: usize,
+    /// Output that no broker would accept.
+    refused: Counters,
+}
+
+impl ActiveTask {
+    pub(super) fn start(tools: &Tools, id: TaskId, prepared: Prepared) -> Result<ActiveTask, StreamsError> {
+        let instance = &tools.instance;
+        let (subtopology, part) = instance.subtopology(&id)?;
+        let own = |(spec, claim): (&StoreSpec, Claim)| {
+            claim.set_role(Role::Active);
+            let (view, committing) = (claim.working_view(), Changes::default());
+            OwnStore { spec: spec.clone(), claim, view, committing, delivery: None, end: None }
+        };
+        let stores: Vec<OwnStore> = part.stores.iter().zip(prepared.claims).map(own).collect();
+        let mut open = |spec: &StoreSpec| -> Box<dyn Store> {
+            Box::new(match stores.iter().find(|store| store.spec.name == spec.name) {
+                Some(store) => store.view.clone(),
+                None => View::committed(instance.state.store(&store_name(None, spec))),
+            })
+        };
+        let options = TaskOptions {
+            on_error: instance.config.error_policy(),
+            hash_seed: instance.runtime.entropy.next_u64(),
+            progress: prepared.progress,
+            wall_clock: instance.runtime.clock.wall().get(),
+            output_bytes: tools.outbox.limit(),
+            ..TaskOptions::default()
+        };
+        let task = Task::new(&instance.topology, subtopology, id.partition.get(), &mut open, options);
+        let reader = |(source, at, offset): (usize, TopicPartition, Offset)| {
+            Reader::new(source, at.clone(), tools.fetcher.open(at, offset, &tools.wake), offset)
+        };
+        let (readers, refused) = (prepared.inputs.into_iter().map(reader).collect(), Counters::default());
+        // a start at the latest offset must not be repeated later
+        Ok(ActiveTask {
+            id,
+            subtopology,
+            task,
+            readers,
+            stores,
+            is_dirty: prepared.is_new,
+            slice: 1,
+            refused,
+        })
+    }
+
+    pub(super) fn has_stores(&self) -> bool {
+        !self.stores.is_empty()
+    }
+
+    pub(super) fn set_cache_limit(&mut self, bytes: usize) {
+        self.task.set_cache_limit(bytes);
+    }
+
+    pub(super) fn uncommitted_bytes(&self) -> usize {
+        self.stores.iter().map(|store| store.view.uncommitted_bytes()).sum()
+    }
+
+    pub(super) fn counters(&self) -> Counters {
+        let mut counters = *self.task.counters();
+        counters += self.refused;
+        counters
+    }
+
+    pub(super) fn lag(&self) -> Option<u64> {
+        self.readers.iter().map(Reader::lag).sum()
+    }
+
+    /// Works for a short time. Returns when there is more to do without new records, if ever.
+    pub(super) async fn work(
+        &mut self,
+        tools: &mut Tools,
+        unit: &mut Unit<'_>,
+    ) -> Result<Option<Instant>, Setback> {
+        let start = tools.instance.runtime.now();
+        let (now, wall) = (start.monotonic, start.wall.get());
+        if self.task.next_punctuation().is_some_and(|due| due <= wall) {
+            self.is_dirty = true;
+            self.task.punctuate(wall).await.map_err(failed)?;
+            self.pass_on(tools, unit, None).await?;
+        }
+        let mut bytes = 0;
+        for _ in 0..self.slice {
+            self.fill(tools).await?;
+            let heads = self.readers.iter_mut().map(|reader| reader.head(now));
+            let index = match choose(heads, tools.instance.config.max_task_idle, now) {
+                Choice::Input(index) => index,
+                Choice::Wait(until) => {
+                    let after = |due: i64| {
+                        now.after(Duration::from_millis(due.saturating_sub(wall).max(0).cast_unsigned()))
+                    };
+                    return Ok(until.into_iter().chain(self.task.next_punctuation().map(after)).min());
+                }
+            };
+            let Some((input, size)) = self.readers[index].take() else { break };
+            self.is_dirty = true;
+            self.task.process(input, wall).await.map_err(failed)?;
+            self.pass_on(tools, unit, Some(index)).await?;
+            bytes += size;
+            if bytes > SLICE_BYTES_MAX.min(tools.instance.budget.uncommitted / 4) {
+                break;
+            }
+        }
+        let is_slow = tools.instance.runtime.clock.now().since(now) > SLICE_TIME;
+        self.slice = if is_slow { self.slice.div_ceil(2) } else { SLICE_RECORDS_MAX.min(self.slice * 2) };
+        Ok(Some(now))
+    }
+
+    async fn fill(&mut self, tools: &mut Tools) -> Result<(), Setback> {
+        for reader in &mut self.readers {
+            let before = reader.position();
+            match reader.fill(&self.task, &mut tools.codecs) {
+                Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
+                    let source =
+                        &tools.instance.topology.subtopologies()[self.subtopology].sources[reader.source];
+                    let (at, why) =
+                        (reader.at.clone(), format!("no longer has offset {}", reader.position()));
+                    let offset = Box::pin(reset_offset(&tools.instance, source, &at, &why)).await?;
+                    tracing::warn!("{at} {why}, so task {} continues at offset {offset}", self.id);
+                    *reader = Reader::new(
+                        reader.source,
+                        at.clone(),
+                        tools.fetcher.open(at, offset, &tools.wake),
+                        offset,
+                    );
+                }
+                result => result?,
+            }
+            self.is_dirty |= reader.position() != before;
+        }
+        Ok(())
+    }
+
+    /// Moves the output to the outbox, until the task has finished its step. `reader` had the last record.
+    async fn pass_on(
+        &mut self,
+        tools: &mut Tools,
+        unit: &mut Unit<'_>,
+        reader: Option<usize>,
+    ) -> Result<(), Setback> {
+        loop {
+            let refused: Vec<String> = self
+                .task
+                .drain()
+                .filter_map(|output| tools.outbox.push(&tools.instance, output).err())
+                .collect();
+            for message in refused {
+                self.refuse(tools, message, reader)?;
+            }
+            if tools.outbox.is_full() {
+                Box::pin(tools.outbox.send(unit)).await?;
+            }
+            if !self.task.is_busy() {
+                return Ok(());
+            }
+            self.task.resume().await.map_err(failed)?;
+        }
+    }
+
+    /// Applies `production.exception.handler`. The dead letter has only headers, since the record may be too large.
+    fn refuse(&mut self, tools: &mut Tools, message: String, reader: Option<usize>) -> Result<(), Setback> {
+        let origin = reader.map(|index| &self.readers[index]).map(|reader| Origin {
+            topic: reader.at.topic.clone(),
+            partition: reader.at.partition.get(),
+            offset: reader.position().get() - 1,
+        });
+        let error = TaskError {
+            kind: ErrorKind::Serialization,
+            message,
+            operator: format!("task {}", self.id),
+            origin,
+        };
+        let Tools { instance, outbox, .. } = tools;
+        if instance.config.on_production_error == Handler::Fail {
+            return Err(failed(error));
+        }
+        tracing::warn!("{error}; the record is skipped");
+        self.refused.serialization_errors += 1;
+        if let Some(topic) = instance.config.dead_letter_topic.clone() {
+            let (timestamp, headers) = (instance.runtime.clock.wall().get(), error.headers());
+            let letter = Output {
+                topic,
+                key: None,
+                value: None,
+                timestamp,
+                headers,
+                partition: None,
+                partition_key: None,
+            };
+            outbox.push(instance, letter).map_err(StreamsError::Record)?;
+            self.refused.dead_letters += 1;
+        }
+        Ok(())
+    }
+
+    /// The first step of a commit: empties the cache, and sends one changelog record for each changed key.
+    pub(super) async fn send_changes(
+        &mut self,
+        tools: &mut Tools,
+        unit: &mut Unit<'_>,
+    ) -> Result<(), Setback> {
+        self.task.flush().await.map_err(failed)?;
+        self.pass_on(tools, unit, None).await?;
+        let (stream_time, max) = (self.task.stream_time(), tools.instance.config.max_request_bytes);
+        let time = if stream_time < 0 { tools.instance.runtime.clock.wall().get() } else { stream_time };
+        for OwnStore { spec, view, committing, delivery, .. } in &mut self.stores {
+            *committing = view.take_changes();
+            let Some(changelog) = &spec.changelog else { continue };
+            let at = TopicPartition { topic: changelog.topic.clone(), partition: self.id.partition };
+            let (mut records, mut bytes) = (Vec::new(), 0);
+            for (key, value) in committing.table.shared_entries() {
+                let Some(record) = spec.to_changelog(&key, value.as_ref()) else { continue };
+                let timestamp = Timestamp(record.timestamp.filter(|time| *time >= 0).unwrap_or(time));
+                let payload = Payload {
+                    timestamp,
+                    key: Some(record.key),
+                    value: record.value,
+                    headers: record.headers,
+                };
+                let size = payload.size_max();
+                if size > max {
+                    let message = format!(
+                        "an entry of store {} in task {} has {size} bytes, but max.request.size is {max}",
+                        spec.name, self.id
+                    );
+                    return Err(StreamsError::Record(message).into());
+                }
+                records.push(payload);
+                bytes += size + size_of::<Payload>();
+                if bytes >= tools.outbox.limit() {
+                    (*delivery, bytes) = (unit.send(&at, take(&mut records)).await?, 0);
+                }
+            }
+            *delivery = unit.send(&at, records).await?.or(delivery.take());
+        }
+        Ok(())
+    }
+
+    /// The second step, when all records are acknowledged: adds the offsets to commit.
+    pub(super) async fn add_offsets(&mut self, offsets: &mut CommittedOffsets) -> Result<(), Setback> {
+        let mut progress = self.task.progress();
+        let plain = progress.encode();
+        for store in &mut self.stores {
+            if let Some(delivery) = store.delivery.take() {
+                store.end = delivery.await?.offset.map(|last| last.next().get());
+            }
+            let position = store.claim.position();
+            if let Some(end) = store.end.or(position.offsets.get(&self.id.partition.get()).copied()) {
+                progress.set(&position.topic_id, end);
+            }
+        }
+        let metadata = Some(progress.encode()).filter(|text| text.len() <= METADATA_MAX).unwrap_or(plain);
+        for reader in &self.readers {
+            let offset =
+                CommittedOffset { metadata: metadata.clone(), ..CommittedOffset::new(reader.position()) };
+            offsets.insert(reader.at.clone(), offset);
+        }
+        Ok(())
+    }
+
+    /// The last step, after the commit has succeeded.
+    pub(super) fn committed(&mut self, instance: &Instance) {
+        for store in &mut self.stores {
+            let (changes, end) =
+                (take(&mut store.committing), store.end.take().map(|end| (self.id.partition.get(), end)));
+            if changes.table.len() > 0 || changes.expired > 0 {
+                store.claim.apply(changes.table.into_entries(), changes.expired, end);
+            }
+        }
+        let sources = &instance.topology.subtopologies()[self.subtopology].sources;
+        let repartitioned = self.readers.iter().filter(|reader| sources[reader.source].repartition.is_some());
+        instance
+            .purgeable
+            .with_now(|all| all.extend(repartitioned.map(|reader| (reader.at.clone(), reader.position()))));
+        self.is_dirty = false;
+    }
+}
+
+fn failed(error: TaskError) -> Setback {
+    StreamsError::Record(error.to_string()).into()
+}

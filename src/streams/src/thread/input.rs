@@ -1,0 +1,97 @@
+//! One partition that a task reads. Records are decoded one at a time.
+
+use std::collections::VecDeque;
+
+use milena_batch::{Batch, Codecs, Limits, Record, Records};
+use milena_client::{ClientError, Offset, TopicPartition};
+use milena_streams_core::{Input, Task};
+use milena_types::Instant;
+
+use super::choice::Head;
+use crate::fetcher::Feed;
+
+pub(super) struct Reader {
+    /// The index of its topic among the sources of the subtopology.
+    pub(super) source: usize,
+    pub(super) at: TopicPartition,
+    feed: Feed,
+    batches: VecDeque<Batch>,
+    records: Option<Records>,
+    /// The next record, and the size of its key and value.
+    head: Option<(Input, usize)>,
+    /// Everything before this offset was processed.
+    position: Offset,
+    /// The offset after `batches`.
+    fetched_to: Offset,
+    drained_since: Option<Instant>,
+}
+
+impl Reader {
+    pub(super) fn new(source: usize, at: TopicPartition, feed: Feed, position: Offset) -> Reader {
+        let batches = VecDeque::new();
+        Reader {
+            source,
+            at,
+            feed,
+            batches,
+            records: None,
+            head: None,
+            position,
+            fetched_to: position,
+            drained_since: None,
+        }
+    }
+
+    /// The offset to commit.
+    pub(super) fn position(&self) -> Offset {
+        self.position
+    }
+
+    pub(super) fn lag(&self) -> Option<u64> {
+        Some(self.feed.end()?.get().saturating_sub(self.position.get()).max(0).cast_unsigned())
+    }
+
+    /// Parses the next record, if one is fetched.
+    pub(super) fn fill(&mut self, task: &Task, codecs: &mut Codecs) -> Result<(), ClientError> {
+        if self.head.is_none()
+            && let Some(record) = self.next_record(codecs)?
+        {
+            let bytes = [&record.key, &record.value].into_iter().flatten().map(|bytes| bytes.len()).sum();
+            (self.head, self.drained_since) = (Some((task.parse(self.source, record), bytes)), None);
+        }
+        Ok(())
+    }
+
+    fn next_record(&mut self, codecs: &mut Codecs) -> Result<Option<Record>, ClientError> {
+        loop {
+            if let Some(record) = self.records.as_mut().and_then(Iterator::next).transpose()? {
+                if record.offset >= self.position {
+                    return Ok(Some(record));
+                }
+            } else if let Some(batch) = self.batches.pop_front() {
+                self.records = Some(codecs.records(&batch, &Limits::default())?);
+            } else {
+                // this skips markers and aborted records
+                (self.position, self.records) = (self.fetched_to, None);
+                let Some(fetched) = self.feed.take().transpose()? else { return Ok(None) };
+                (self.batches, self.fetched_to) = (fetched.batches.into(), fetched.next_offset);
+            }
+        }
+    }
+
+    /// Comes after `fill`.
+    pub(super) fn head(&mut self, now: Instant) -> Head {
+        match &self.head {
+            Some((input, _)) => Head::Record(input.timestamp()),
+            None if self.lag() == Some(0) => Head::Drained(*self.drained_since.get_or_insert(now)),
+            None => Head::Unfetched,
+        }
+    }
+
+    /// Takes the next record and its size. It counts as processed.
+    pub(super) fn take(&mut self) -> Option<(Input, usize)> {
+        let head = self.head.take()?;
+        self.position = Offset(head.0.offset()).next();
+        Some(head)
+    }
+}

@@ -1,0 +1,113 @@
+#!/usr/bin/env python3
+"""Runs the examples of milena-streams and scenarios.rs against Milena and against Apache Kafka.
+
+    tests/with-milena tests/streams/examples.py [--only milena|kafka]
+"""
+
+import argparse
+import contextlib
+import json
+import subprocess
+import tempfile
+import time
+
+from support import Commands, broker, example, until
+
+# three hours ago: brokers delete records that are too old, and refuse those of the future
+START = (int(time.time()) // 60 - 180) * 60_000
+
+
+@contextlib.contextmanager
+def application(name, milena):
+    """Runs an example with an empty state directory. It must stop cleanly."""
+    with tempfile.TemporaryDirectory() as state, tempfile.TemporaryFile("w+") as log:
+        process = subprocess.Popen([example(name, "dev"), milena.address, f"state.dir={state}"], stderr=log)
+        try:
+            yield
+            process.terminate()
+            if process.wait(120) != 0:
+                raise RuntimeError(f"{name} has failed")
+        except BaseException:
+            process.kill()
+            process.wait()
+            log.seek(0)
+            print(log.read())
+            raise
+
+
+def send(milena, topic, *records):
+    """The field `at` of each record counts from START."""
+    milena("produce", topic, "-k", " ", lines=[f"{key} {json.dumps({**value, 'at': START + value['at']})}" for key, value in records])
+
+
+def read(milena, topic):
+    lines = milena("consume", topic, "--from", "beginning", "--exit", "--read-committed", "-k", " ")
+    return [tuple(line.split(" ", 1)) for line in lines]
+
+
+def word_count(milena):
+    milena.create(3, "lines", "word-counts")
+    # the second instance has to restore the counts
+    for factor in (1, 2):
+        with application("word_count", milena):
+            milena("produce", "lines", lines=["To be or", "not to be"])
+            expected = {word: str(count * factor) for word, count in {"to": 2, "be": 2, "or": 1, "not": 1}.items()}
+            until(expected, lambda: dict(read(milena, "word-counts")))
+
+
+def login_alerts(milena):
+    milena.create(1, "logins", "alerts")
+
+    def failed(user, *seconds):
+        send(milena, "logins", *[(user, {"at": second * 1000, "ok": False}) for second in seconds])
+
+    def alert(minute, failures):
+        return "ada", json.dumps({"from": START + minute * 60_000, "failures": failures}, separators=(",", ":"))
+
+    expected = [alert(0, 3)]
+    with application("login_alerts", milena):
+        failed("bob", 1, 2)
+        # the last failure of the first minute comes within the grace
+        failed("ada", 3, 4, 65, 59, 71)
+        until(expected, lambda: read(milena, "alerts"))
+    with application("login_alerts", milena):
+        # too late for the first minute
+        failed("bob", 5)
+        failed("ada", 80, 90, 200)
+        until([*expected, alert(1, 4)], lambda: read(milena, "alerts"))
+
+
+def paid_orders(milena):
+    milena.create(1, "orders", "payments", "order-status")
+    send(milena, "orders", *[(f"o-{number}", {"at": number, "cents": 950}) for number in (1, 2, 3, 4)])
+    send(milena, "payments", ("o-1", {"at": 9000, "cents": 950}), ("o-2", {"at": 9001, "cents": 900}))
+    expected = [("o-1", "paid"), ("o-2", "50 cents short")]
+    with application("paid_orders", milena):
+        until(expected, lambda: read(milena, "order-status"))
+    with application("paid_orders", milena):
+        send(milena, "payments", ("o-3", {"at": 60_000, "cents": 950}), ("o-4", {"at": 7_200_000, "cents": 950}))
+        until([*expected, ("o-3", "paid"), ("o-4", "unpaid")], lambda: read(milena, "order-status"))
+
+
+def scenarios(milena):
+    with tempfile.TemporaryDirectory() as state:
+        done = subprocess.run([example("streams_scenarios", "dev"), milena.address, state], stderr=subprocess.PIPE, text=True, check=False)
+    if done.returncode != 0:
+        raise RuntimeError(done.stderr)
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("milena")
+    parser.add_argument("--only", choices=["milena", "kafka"])
+    arguments = parser.parse_args()
+    for name, server in (("milena", arguments.milena), ("kafka", "kafka")):
+        if arguments.only in (None, name):
+            with broker(server) as cluster:
+                for check in (word_count, login_alerts, paid_orders, scenarios):
+                    check(Commands(arguments.milena, cluster))
+                    print(f"{cluster.name}: {check.__name__} passed", flush=True)
+
+
+if __name__ == "__main__":
+    main()
