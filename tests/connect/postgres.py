@@ -108,6 +108,26 @@ def snapshot_under_load():
         stop(name)
 
 
+def interrupted_snapshot():
+    """A row that the first attempt has delivered is deleted before the second. The second finds a table rewritten."""
+    tables = "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 20000); CREATE TABLE u (id int PRIMARY KEY); INSERT INTO u VALUES (1)"
+    small = {"max.batch.size": "10", "value.converter": JSON, "value.converter.schemas.enable": "false"}
+    worker.put("again", {**database("again", tables), **small})
+    until("the snapshot begins", lambda: broker.end_offset("again.public.t") > 500, 0.01)
+    worker.kill()
+    expect("the snapshot was interrupted", broker.read("again.public.u"), [])
+    postgres.sql("DELETE FROM t WHERE id = 1", "again")
+    first_attempt = broker.end_offset("again.public.t")
+    worker.start()
+    until("the snapshot begins again", lambda: broker.end_offset("again.public.t") > first_attempt + 500, 0.01)
+    postgres.sql("ALTER TABLE u ALTER id TYPE bigint", "again")
+    until("the delete arrives", lambda: worker.check("again") and (broker.last_key("again.public.t") or {}).get("payload") == {"id": 1})
+    last = {record["key"]["payload"]["id"]: record["value"] for record in broker.read("again.public.t")}
+    expect("the rows", sorted(key for key, value in last.items() if value), list(range(2, 20001)))
+    expect("rows of the rewritten table", len(broker.read("again.public.u")), 1)
+    stop("again")
+
+
 def old_changes():
     """The catalog has changed again before the connector reads the changes."""
     config = {**database("late", "CREATE TABLE t (id int PRIMARY KEY, a text); CREATE PUBLICATION dbz_publication FOR ALL TABLES"), "snapshot.mode": "no_data"}
@@ -162,6 +182,17 @@ def types_round_trip():
     stop("typed")
 
 
+def truncation():
+    worker.put("emptied", {**database("emptied"), "skipped.operations": "none"})
+    database("mirror", "")
+    worker.put("mirror", {**postgres.sink("mirror", "emptied.public.t"), "truncate.enabled": "true"})
+    until("it streams", lambda: postgres.is_streaming("emptied"))
+    postgres.sql("BEGIN; TRUNCATE t; INSERT INTO t VALUES (2); COMMIT", "emptied")
+    until("only the new row is left", lambda: worker.check("mirror") and postgres.sql("TABLE emptied_public_t", "mirror", check=False) == "2")
+    stop("emptied")
+    stop("mirror")
+
+
 def produce(topic, pairs):
     def encoded(fields):
         if fields is None:
@@ -194,7 +225,7 @@ def sink_modes():
     reports("tombstone", {**base, **keyed, **creating, "topics": "quoted", "table.name.format": "other"}, "delete.enabled")
 
 
-CHECKS = [logins, quiet_slot, snapshot_modes, snapshot_under_load, old_changes, replica_identities, source_errors, types_round_trip, sink_modes]
+CHECKS = [logins, quiet_slot, snapshot_modes, snapshot_under_load, interrupted_snapshot, old_changes, replica_identities, source_errors, types_round_trip, truncation, sink_modes]
 
 with scratch() as stack:
     postgres, broker = Postgres(stack), Broker(stack)

@@ -105,7 +105,8 @@ impl Stream {
     }
 
     async fn collect(&mut self, catalog: &mut Connection, start: Duration) -> Result<()> {
-        let (mut end, mut bytes, mut last_read) = (start + POLL_TIME, 0, 0);
+        let heartbeat = self.settings.heartbeat.map_or(Duration::MAX, |_| self.next_heartbeat);
+        let (mut end, mut bytes, mut last_read) = (heartbeat.clamp(start + PAUSE, start + POLL_TIME), 0, 0);
         loop {
             self.changes.output.place.now = now_micros(&self.runtime);
             while let Some(frame) = self.connection.buffered()? {
