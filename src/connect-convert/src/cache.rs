@@ -46,18 +46,22 @@ impl<T> SchemaCache<T> {
 
 /// About the bytes that a schema takes, with shared parts counted for each use.
 pub fn weight(schema: &Schema) -> usize {
-    let texts = schema.name.iter().chain(&schema.doc).map(String::len);
-    let parameters = schema.parameters.iter().map(|(name, value)| name.len() + value.len());
     let children = match &schema.kind {
         Type::Array(items) => weight(items),
         Type::Map(keys, values) => weight(keys) + weight(values),
-        Type::Struct(fields) => fields.iter().map(|field| field.name.len() + weight(&field.schema)).sum(),
-        _ => 0,
+        _ => schema.fields().iter().map(|field| weight(&field.schema)).sum(),
     };
+    own_weight(schema) + children
+}
+
+/// The same without the nested schemas.
+pub fn own_weight(schema: &Schema) -> usize {
+    let names = schema.fields().iter().map(|field| &field.name);
+    let parameters = schema.parameters.iter().flat_map(|(name, value)| [name, value]);
+    let texts = schema.name.iter().chain(&schema.doc).chain(names).chain(parameters);
     size_of::<Schema>()
         + schema.default.as_ref().map_or(0, value_weight)
-        + texts.chain(parameters).sum::<usize>()
-        + children
+        + texts.map(String::len).sum::<usize>()
 }
 
 /// About the bytes that a value takes.

@@ -9,6 +9,7 @@ mod converter;
 mod java;
 mod json;
 mod model;
+mod registry;
 mod transform;
 
 pub use catalogue::{Class, Role, classes, find_class};

@@ -72,6 +72,11 @@ const SECTIONS: &[Section] = &[
         command: &["tests/connect/debezium.py"],
     },
     Section {
+        name: "connect-golden",
+        shows: "the recorded answers of converters and transforms are those of Kafka's and Debezium's classes",
+        command: &["tests/connect/golden/run"],
+    },
+    Section {
         name: "verdicts",
         shows: "configuration values are accepted and refused as by Kafka 4.4's own classes",
         command: &["tests/golden/verdicts"],

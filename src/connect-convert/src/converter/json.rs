@@ -53,6 +53,7 @@ pub fn style(config: &Config) -> Style {
             .get(DECIMAL_FORMAT.name)
             .is_some_and(|name| name.eq_ignore_ascii_case("numeric")),
         null_as_default: config.flag(REPLACE_NULL.name),
+        is_confluent: false,
     }
 }
 
@@ -112,7 +113,7 @@ impl JsonConverter {
 
     pub fn decode(&mut self, bytes: Option<Bytes>) -> Result<Data> {
         let Some(bytes) = bytes else { return Ok(Data::default()) };
-        let mut reader = Reader::new(self.style.null_as_default);
+        let mut reader = Reader::new(self.style);
         let mut read = |schema: Option<Arc<Schema>>, json: &Json| {
             Ok(Data { value: reader.read(schema.as_deref(), json)?, schema })
         };
@@ -243,7 +244,7 @@ fn parse_schema(json: &Json, style: Style) -> Result<Arc<Schema>> {
         ..Schema::new(kind)
     };
     if let Some(default) = json.get("default") {
-        let default = Reader::new(style.null_as_default).read(Some(&schema), default)?;
+        let default = Reader::new(style).read(Some(&schema), default)?;
         schema.default = Some(default).filter(|default| *default != Value::Null);
     }
     Ok(Arc::new(schema))

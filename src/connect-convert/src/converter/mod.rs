@@ -7,12 +7,13 @@ mod simple;
 use bytes::Bytes;
 pub use header::decode as guess_type;
 use json::JsonConverter;
-pub use json::REPLACE_NULL;
+pub use json::{DECIMAL_FORMAT, REPLACE_NULL, style as json_style, utf8};
 use milena_connect_api::{Config, Data, Error, Key, Problem, Result, Type};
 use milena_runtime::Runtime;
 use simple::SimpleConverter;
 
 use crate::catalogue::{Class, Role, checked, is_named};
+use crate::registry::{self, RegistryConverter, Settings};
 
 /// The class of `header.converter` unless a configuration names another.
 pub const DEFAULT_HEADER_CONVERTER: &str = "org.apache.kafka.connect.storage.SimpleHeaderConverter";
@@ -21,9 +22,13 @@ enum Format {
     Simple(Type),
     Json,
     HeaderText,
+    Registry(milena_schema::Format),
 }
 
-static FORMATS: [(&str, Format); 10] = [
+static FORMATS: [(&str, Format); 13] = [
+    ("io.confluent.connect.avro.AvroConverter", Format::Registry(milena_schema::Format::Avro)),
+    ("io.confluent.connect.json.JsonSchemaConverter", Format::Registry(milena_schema::Format::Json)),
+    ("io.confluent.connect.protobuf.ProtobufConverter", Format::Registry(milena_schema::Format::Protobuf)),
     ("org.apache.kafka.connect.converters.BooleanConverter", Format::Simple(Type::Boolean)),
     ("org.apache.kafka.connect.converters.ByteArrayConverter", Format::Simple(Type::Bytes)),
     ("org.apache.kafka.connect.converters.DoubleConverter", Format::Simple(Type::Float64)),
@@ -42,12 +47,14 @@ impl Format {
             Format::Simple(Type::String) => simple::STRING_KEYS.to_vec(),
             Format::Simple(_) | Format::HeaderText => Vec::new(),
             Format::Json => json::KEYS.to_vec(),
+            Format::Registry(format) => registry::keys(*format),
         }
     }
 
     fn has(&self, role: Role) -> bool {
         match self {
             Format::HeaderText => role == Role::HeaderConverter,
+            Format::Registry(_) => role == Role::Converter,
             _ => true,
         }
     }
@@ -85,13 +92,19 @@ impl Local {
     }
 }
 
+/// `R` is what there is of a converter with a registry: its settings, and later the converter.
+enum Built<R> {
+    Local(Local),
+    Registry(R),
+}
+
 /// Builds the converter that `key` names, from the keys that start with `prefix`.
 fn build(
     role: Role,
     (key, class): (&str, &str),
     config: &Config,
     prefix: &str,
-) -> std::result::Result<(&'static str, Local), Vec<Problem>> {
+) -> std::result::Result<(&'static str, Built<Settings>), Vec<Problem>> {
     let Some((name, format)) =
         FORMATS.iter().find(|(name, format)| format.has(role) && is_named(name, class))
     else {
@@ -99,9 +112,12 @@ fn build(
     };
     let own = checked(config, prefix, &format.keys())?;
     let built = match format {
-        Format::Simple(kind) => Ok(Local::Simple(SimpleConverter::new(kind.clone(), &own))),
-        Format::Json => JsonConverter::new(&own).map(|converter| Local::Json(Box::new(converter))),
-        Format::HeaderText => Ok(Local::HeaderText),
+        Format::Simple(kind) => Ok(Built::Local(Local::Simple(SimpleConverter::new(kind.clone(), &own)))),
+        Format::Json => {
+            JsonConverter::new(&own).map(|converter| Built::Local(Local::Json(Box::new(converter))))
+        }
+        Format::HeaderText => Ok(Built::Local(Local::HeaderText)),
+        Format::Registry(format) => Settings::new(*format, own).map(Built::Registry),
     };
     Ok((name, built.map_err(|invalid| vec![invalid.problem(config, prefix)])?))
 }
@@ -118,15 +134,21 @@ pub fn fatal(problems: Vec<Problem>) -> Error {
 /// Turns the keys or the values of one task into bytes and back.
 pub struct Converter {
     class: &'static str,
-    inner: Local,
+    inner: Built<Box<RegistryConverter>>,
 }
 
 impl Converter {
     /// `config` has the converter's keys without a prefix. Fails with `Error::Fatal` if the class is unknown or
     /// a key is wrong. It does no I/O.
-    pub fn new(_runtime: &Runtime, class: &str, config: &Config, is_key: bool) -> Result<Converter> {
+    pub fn new(runtime: &Runtime, class: &str, config: &Config, is_key: bool) -> Result<Converter> {
         let key = if is_key { "key.converter" } else { "value.converter" };
         let (class, inner) = build(Role::Converter, (key, class), config, "").map_err(fatal)?;
+        let inner = match inner {
+            Built::Local(local) => Built::Local(local),
+            Built::Registry(settings) => {
+                Built::Registry(Box::new(RegistryConverter::new(runtime, settings, is_key)))
+            }
+        };
         Ok(Converter { class, inner })
     }
 
@@ -150,13 +172,19 @@ impl Converter {
     ///
     /// Fails with `Error::Retriable` if the registry is unavailable, and with `Error::Data` if the format or the
     /// registry refuses the data. The converter stays usable after both.
-    pub async fn encode(&mut self, _topic: &str, data: &Data) -> Result<Option<Bytes>> {
-        self.inner.encode(data)
+    pub async fn encode(&mut self, topic: &str, data: &Data) -> Result<Option<Bytes>> {
+        match &mut self.inner {
+            Built::Local(local) => local.encode(data),
+            Built::Registry(converter) => converter.encode(topic, data).await,
+        }
     }
 
     /// The key or value in `bytes`. It fails like [`Converter::encode`].
-    pub async fn decode(&mut self, _topic: &str, bytes: Option<Bytes>) -> Result<Data> {
-        self.inner.decode(bytes)
+    pub async fn decode(&mut self, topic: &str, bytes: Option<Bytes>) -> Result<Data> {
+        match &mut self.inner {
+            Built::Local(local) => local.decode(bytes),
+            Built::Registry(converter) => converter.decode(topic, bytes).await,
+        }
     }
 }
 
@@ -171,6 +199,9 @@ impl HeaderConverter {
     pub fn new(class: &str, config: &Config) -> Result<HeaderConverter> {
         let (class, inner) =
             build(Role::HeaderConverter, ("header.converter", class), config, "").map_err(fatal)?;
+        let Built::Local(inner) = inner else {
+            return Err(Error::Fatal(format!("{class} is not a header converter")));
+        };
         Ok(HeaderConverter { class, inner })
     }
 

@@ -260,7 +260,7 @@ fn weekday(days: i64) -> i64 {
 }
 
 /// Year, month and day of a day since 1970. Both directions count years from March, so the leap day comes last.
-fn civil(days: i64) -> (i64, i64, i64) {
+pub fn civil(days: i64) -> (i64, i64, i64) {
     let julian_day = days + JULIAN_DAY_OF_1970;
     let (centuries, in_century) = if days >= FIRST_GREGORIAN_DAY {
         let centuries = (4 * (julian_day + 32_044) + 3) / 146_097;
@@ -275,7 +275,7 @@ fn civil(days: i64) -> (i64, i64, i64) {
     (year, month + 3 - 12 * (month / 10), in_year - (153 * month + 2) / 5 + 1)
 }
 
-fn epoch_days(year: i64, month: i64, day: i64) -> i64 {
+pub fn epoch_days(year: i64, month: i64, day: i64) -> i64 {
     let (years, month) = if month < 3 { (year + 4799, month + 9) } else { (year + 4800, month - 3) };
     let base = day + (153 * month + 2) / 5 + 365 * years + years.div_euclid(4) - JULIAN_DAY_OF_1970;
     let gregorian = base - years.div_euclid(100) + years.div_euclid(400) - 32_045;

@@ -6,7 +6,7 @@ mod float;
 mod pattern;
 mod text;
 
-pub use dates::DatePattern;
+pub use dates::{DatePattern, civil, epoch_days};
 pub use decimal::Decimal;
 pub use float::Float;
 pub use pattern::{Pattern, Replacement};

@@ -11,10 +11,13 @@ use std::sync::Arc;
 pub use document::Json;
 use milena_connect_api::{Result, Schema, Value};
 pub use parse::Parser;
-pub use read::Reader;
-pub use write::{Plan, Style, schemaless as write_schemaless};
+pub use read::{Reader, primitive as read_primitive};
+pub use write::{Plan, Style, schemaless as write_schemaless, schemaless_document};
 
 use crate::cache::SchemaCache;
+
+/// The name of a struct that has one field for each branch of a JSON Schema's `oneOf`.
+pub const ONE_OF: &str = "io.confluent.connect.json.OneOf";
 
 /// Values as JSON without an envelope, for connectors that read or write JSON themselves.
 #[derive(Default)]
@@ -26,7 +29,7 @@ impl PlainJson {
     /// Appends one line of JSON without a line break. Decimals are numbers, and null stays null.
     /// Fails with `Error::Data` if the value does not fit its schema.
     pub fn write(&mut self, schema: Option<&Arc<Schema>>, value: &Value, out: &mut Vec<u8>) -> Result<()> {
-        let style = Style { numeric_decimals: true, null_as_default: false };
+        let style = Style { numeric_decimals: true, ..Style::default() };
         match schema {
             Some(schema) if *value != Value::Null => {
                 self.plans.get(schema, || Ok(Plan::new(schema, style)))?.write(value, out)

@@ -4,9 +4,9 @@ use std::str::FromStr;
 
 use base64::alphabet::STANDARD;
 use base64::engine::{DecodePaddingMode, Engine, GeneralPurpose, GeneralPurposeConfig};
-use milena_connect_api::{Error, Result, Schema, Type, Value};
+use milena_connect_api::{Error, Field, Result, Schema, Type, Value};
 
-use super::Json;
+use super::{Json, Style};
 use crate::cache::value_weight;
 use crate::java::Decimal;
 use crate::model::{Budget, Logical, in_field, integer_as, mismatch, refuse, type_name};
@@ -20,13 +20,13 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
 
 /// Reads one record.
 pub struct Reader {
-    null_as_default: bool,
+    style: Style,
     budget: Budget,
 }
 
 impl Reader {
-    pub fn new(null_as_default: bool) -> Reader {
-        Reader { null_as_default, budget: Budget::default() }
+    pub fn new(style: Style) -> Reader {
+        Reader { style, budget: Budget::default() }
     }
 
     pub fn read(&mut self, schema: Option<&Schema>, json: &Json) -> Result<Value> {
@@ -36,17 +36,22 @@ impl Reader {
     fn value(&mut self, schema: &Schema, json: &Json) -> Result<Value> {
         Ok(match (&schema.kind, json) {
             (_, Json::Null) => self.null(schema)?,
+            (Type::Struct(branches), _) if self.style.is_union(schema) => self.union(branches, json)?,
             (Type::Array(of), Json::Array(items)) => {
                 Value::Array(items.iter().map(|item| self.value(of, item)).collect::<Result<_>>()?)
             }
-            (Type::Map(keys, of), Json::Object(members)) if keys.kind == Type::String => {
+            (Type::Map(keys, of), Json::Object(members)) if self.style.is_object(keys) => {
                 let entries = members
                     .iter()
                     .map(|(key, value)| Ok((Value::String(key.to_string()), self.value(of, value)?)));
                 Value::Map(entries.collect::<Result<_>>()?)
             }
-            (Type::Map(keys, of), Json::Array(pairs)) if keys.kind != Type::String => {
+            (Type::Map(keys, of), Json::Array(pairs)) if !self.style.is_object(keys) => {
                 let entries = pairs.iter().map(|pair| match pair {
+                    Json::Object(_) if self.style.is_confluent => {
+                        let part = |name| pair.get(name).unwrap_or(&Json::Null);
+                        Ok((self.value(keys, part("key"))?, self.value(of, part("value"))?))
+                    }
                     Json::Array(pair) if pair.len() == 2 => {
                         Ok((self.value(keys, &pair[0])?, self.value(of, &pair[1])?))
                     }
@@ -67,10 +72,31 @@ impl Reader {
         })
     }
 
+    /// An object belongs to the struct that has most of its keys, and any other value to the first type that fits.
+    fn union(&mut self, branches: &[Field], json: &Json) -> Result<Value> {
+        let mut find = json.finder();
+        let scores = branches.iter().map(|branch| match (&branch.schema.kind, json) {
+            (Type::Struct(fields), Json::Object(_)) => {
+                1 + fields.iter().filter(|field| find(0, &field.name).is_some()).count()
+            }
+            (Type::Array(_), Json::Array(_)) | (Type::Map(..), Json::Object(_) | Json::Array(_)) => 1,
+            _ => usize::from(primitive(&branch.schema, json).is_ok()),
+        });
+        let Some((chosen, _)) =
+            scores.enumerate().rev().filter(|(_, score)| *score > 0).max_by_key(|(_, score)| *score)
+        else {
+            refuse!("no branch of the schema fits {}", json.kind());
+        };
+        self.budget.spend(branches.len() * size_of::<Value>())?;
+        let mut values = vec![Value::Null; branches.len()];
+        values[chosen] = self.value(&branches[chosen].schema, json)?;
+        Ok(Value::Struct(values))
+    }
+
     /// The value of a null or missing field. It takes memory that the record's size does not limit.
-    pub fn null(&mut self, schema: &Schema) -> Result<Value> {
+    fn null(&mut self, schema: &Schema) -> Result<Value> {
         let value = match &schema.default {
-            Some(default) if self.null_as_default => default,
+            Some(default) if self.style.null_as_default => default,
             _ if schema.optional => &Value::Null,
             _ => return Err(mismatch(&schema.kind, &Value::Null)),
         };

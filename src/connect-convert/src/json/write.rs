@@ -4,16 +4,29 @@ use std::sync::Arc;
 
 use milena_connect_api::{Result, Schema, Type, Value};
 
-use super::Json;
 use super::tokens::{self, sequence};
+use super::{Json, ONE_OF};
 use crate::java::Decimal;
 use crate::model::{Logical, in_field, mismatch, refuse};
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub struct Style {
     /// Otherwise decimals are their bytes in base64.
     pub numeric_decimals: bool,
     pub null_as_default: bool,
+    /// The JSON of Confluent's converter has unions, and other entries in maps.
+    pub is_confluent: bool,
+}
+
+impl Style {
+    /// Whether a map with such keys is an object, and not an array of entries.
+    pub fn is_object(self, keys: &Schema) -> bool {
+        keys.kind == Type::String && !(self.is_confluent && keys.optional)
+    }
+
+    pub fn is_union(self, schema: &Schema) -> bool {
+        self.is_confluent && schema.name.as_deref() == Some(ONE_OF)
+    }
 }
 
 /// What is the same for all values of a schema.
@@ -50,9 +63,7 @@ impl Plan {
     }
 
     pub fn document(&self, value: &Value) -> Result<Json<'static>> {
-        let mut out = Vec::new();
-        self.write(value, &mut out)?;
-        Ok(Json::parse(&String::from_utf8_lossy(&out))?.into_owned())
+        document(|out| self.write(value, out))
     }
 
     pub fn write(&self, value: &Value, out: &mut Vec<u8>) -> Result<()> {
@@ -67,6 +78,12 @@ impl Plan {
                 _ if self.schema.optional => out.extend_from_slice(b"null"),
                 _ => return Err(mismatch(kind, value)),
             },
+            (Type::Struct(_), Value::Struct(values), plans) if self.style.is_union(&self.schema) => {
+                match plans.iter().zip(values).find(|(_, value)| **value != Value::Null) {
+                    Some((plan, value)) => plan.write(value, out)?,
+                    None => out.extend_from_slice(b"null"),
+                }
+            }
             (Type::Struct(fields), Value::Struct(values), plans) if values.len() == plans.len() => {
                 out.push(b'{');
                 for ((plan, value), field) in plans.iter().zip(values).zip(fields) {
@@ -85,10 +102,14 @@ impl Plan {
                 sequence(b"[]", items, out, |item, out| plan.write(item, out))?;
             }
             (Type::Map(..), Value::Map(entries), [keys, values]) => {
-                let is_object = keys.schema.kind == Type::String;
+                let form = match self.style {
+                    style if style.is_object(&keys.schema) => MEMBERS,
+                    Style { is_confluent: true, .. } => [r#"{"key":"#, r#","value":"#, "}"],
+                    _ => PAIRS,
+                };
                 map(
                     entries,
-                    is_object,
+                    form,
                     out,
                     |key, out| keys.write(key, out),
                     |value, out| values.write(value, out),
@@ -120,36 +141,46 @@ pub fn schemaless(value: &Value, out: &mut Vec<u8>) -> Result<()> {
         Value::Array(items) => sequence(b"[]", items, out, schemaless)?,
         Value::Map(entries) => {
             let is_object = entries.iter().all(|(key, _)| matches!(key, Value::String(_)));
-            map(entries, is_object, out, schemaless, schemaless)?;
+            map(entries, if is_object { MEMBERS } else { PAIRS }, out, schemaless, schemaless)?;
         }
         Value::Struct(_) => refuse!("a struct has no schema"),
     }
     Ok(())
 }
 
-/// An object, or else an array of pairs.
+/// What stands before the key, between key and value, and after the value.
+type Form = [&'static str; 3];
+const MEMBERS: Form = ["", ":", ""];
+const PAIRS: Form = ["[", ",", "]"];
+
 fn map(
     entries: &[(Value, Value)],
-    is_object: bool,
+    form: Form,
     out: &mut Vec<u8>,
     write_key: impl Fn(&Value, &mut Vec<u8>) -> Result<()>,
     write_value: impl Fn(&Value, &mut Vec<u8>) -> Result<()>,
 ) -> Result<()> {
+    let is_object = form == MEMBERS;
     sequence(if is_object { b"{}" } else { b"[]" }, entries, out, |(key, value), out| {
-        if is_object {
-            write_key(key, out)?;
-            if out.ends_with(b"null") {
-                out.truncate(out.len() - 4);
-                tokens::string("null", out);
-            }
-            out.push(b':');
-            return write_value(value, out);
-        }
-        out.push(b'[');
+        out.extend_from_slice(form[0].as_bytes());
         write_key(key, out)?;
-        out.push(b',');
+        if is_object && out.ends_with(b"null") {
+            out.truncate(out.len() - 4);
+            tokens::string("null", out);
+        }
+        out.extend_from_slice(form[1].as_bytes());
         write_value(value, out)?;
-        out.push(b']');
+        out.extend_from_slice(form[2].as_bytes());
         Ok(())
     })
+}
+
+pub fn schemaless_document(value: &Value) -> Result<Json<'static>> {
+    document(|out| schemaless(value, out))
+}
+
+fn document(write: impl FnOnce(&mut Vec<u8>) -> Result<()>) -> Result<Json<'static>> {
+    let mut out = Vec::new();
+    write(&mut out)?;
+    Ok(Json::parse(&String::from_utf8_lossy(&out))?.into_owned())
 }

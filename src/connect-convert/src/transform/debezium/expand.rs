@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use milena_connect_api::{Data, Field, Result, Schema, Type};
 
-use crate::json::{Json, Reader};
+use crate::json::{Json, Reader, Style};
 use crate::model::{Budget, optional, refuse};
 
 #[derive(Clone, Copy)]
@@ -20,7 +20,7 @@ impl Expansion {
     pub fn expand(self, name: &str, text: &str) -> Option<Data> {
         let json = Json::parse(text).ok().filter(|_| text.starts_with(['{', '[']))?;
         let schema = self.schema(Some(name), &json, &mut Budget::default()).ok()??;
-        Some(Data::new(&schema, Reader::new(false).read(Some(&schema), &json).ok()?))
+        Some(Data::new(&schema, Reader::new(Style::default()).read(Some(&schema), &json).ok()?))
     }
 
     fn schema(self, name: Option<&str>, json: &Json, budget: &mut Budget) -> Result<Option<Arc<Schema>>> {

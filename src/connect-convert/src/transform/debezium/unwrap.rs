@@ -10,7 +10,7 @@ use super::{at, envelope, field};
 use crate::cache::SchemaCache;
 use crate::catalogue::Invalid;
 use crate::converter::REPLACE_NULL;
-use crate::model::{optional, or_default, refuse, required};
+use crate::model::{optional, refuse, required};
 use crate::transform::shape::{Projection, Shape, fill_defaults, position, text, with_fields};
 use crate::transform::{Build, Built, Definition, on_record};
 
@@ -205,7 +205,7 @@ impl Unwrap {
         }));
         if !self.route_by.is_empty() {
             let found = field((&row.schema, at(&event, row.position)), &self.route_by);
-            match found.map(|(schema, value)| or_default(schema, value)) {
+            match found.map(|(_, value)| value) {
                 Some(Value::String(topic)) if !topic.trim().is_empty() => {
                     record.topic = topic.as_str().into()
                 }

@@ -1,0 +1,39 @@
+//! Avro, mapped to Connect's data model as Confluent's `AvroConverter` maps it.
+
+mod describe;
+mod interpret;
+mod read;
+mod types;
+mod write;
+
+use std::borrow::Cow;
+
+pub use describe::describe;
+pub use read::AvroReader;
+pub use write::AvroWriter;
+
+/// The record in which data without a schema is written.
+const ANYTHING: &str = "io.confluent.connect.avro.Anything";
+/// The record of a key and a value, for maps whose keys are not strings.
+const MAP_ENTRY: &str = "io.confluent.connect.avro.MapEntry";
+/// The name of a struct that has one field for each branch.
+const UNION: &str = "io.confluent.connect.avro.Union";
+const UNNAMED: &str = "io.confluent.connect.avro.ConnectDefault";
+const ENUM: &str = "io.confluent.connect.avro.Enum";
+const RECORD_DOC: &str = "io.confluent.connect.avro.record.doc";
+const FIELD_DOC: &str = "io.confluent.connect.avro.field.doc.";
+const ENUM_DOC: &str = "io.confluent.connect.avro.enum.doc.";
+const ENUM_DEFAULT: &str = "io.confluent.connect.avro.enum.default.";
+/// Says that the default belongs to the field and not to its type.
+const FIELD_DEFAULT: &str = "io.confluent.connect.avro.field.default";
+const FIXED_SIZE: &str = "connect.fixed.size";
+const PRECISION: &str = "connect.decimal.precision";
+const DEFAULT_PRECISION: i32 = 64;
+
+fn identifier(name: &str, scrubs: bool) -> Cow<'_, str> {
+    super::identifier(name, scrubs, |first| first.is_ascii_digit())
+}
+
+fn simple_name(full: &str) -> &str {
+    full.rsplit('.').next().unwrap_or(full)
+}

@@ -1,0 +1,286 @@
+//! Writes a value with an Avro schema. Fields are matched by name, since the schema may be another than its own.
+
+use milena_connect_api::{Config, Data, Error, Result, Schema, Type, Value};
+
+use super::types::{Id, Kind, Member, Node, Types};
+use super::{UNION, identifier, simple_name};
+use crate::MAX_DEPTH;
+use crate::java::Decimal;
+use crate::json::{Json, read_primitive};
+use crate::model::{
+    Logical, entry_schemas, in_field, integer, integer_as, item_schema, or_default, refuse, value_name,
+};
+use crate::registry::keys::{IGNORE_DEFAULT, SCRUB};
+use crate::registry::{Writer, varint, zigzag};
+
+/// A default can stand for a record whose fields have defaults in turn.
+const DEFAULT_BYTES_MAX: usize = 64 << 20;
+
+pub struct AvroWriter {
+    types: Types,
+    fills_defaults: bool,
+    scrubs: bool,
+}
+
+fn long(number: i64, out: &mut Vec<u8>) {
+    varint(zigzag(number), out);
+}
+
+fn bytes(bytes: &[u8], out: &mut Vec<u8>) {
+    long(bytes.len() as i64, out);
+    out.extend_from_slice(bytes);
+}
+
+fn block<T>(
+    items: &[T],
+    out: &mut Vec<u8>,
+    mut write: impl FnMut(&T, &mut Vec<u8>) -> Result<()>,
+) -> Result<()> {
+    if !items.is_empty() {
+        long(items.len() as i64, out);
+        items.iter().try_for_each(|item| write(item, out))?;
+    }
+    out.push(0);
+    Ok(())
+}
+
+fn unfit(node: &Node, value: &Value) -> Error {
+    Error::Data(format!("the Avro type is {}, but the value is {}", node.type_name(true), value_name(value)))
+}
+
+impl Writer for AvroWriter {
+    fn write(&self, data: &Data, out: &mut Vec<u8>) -> Result<()> {
+        match (&self.types.nodes[self.types.root].kind, &data.value) {
+            // Confluent's serialisers leave out the length
+            (Kind::Primitive(Type::Bytes), Value::Bytes(bytes)) => out.extend_from_slice(bytes),
+            _ => self.value(self.types.root, data.schema.as_deref(), &data.value, out)?,
+        }
+        Ok(())
+    }
+}
+
+impl AvroWriter {
+    pub fn new(schema: &milena_schema::Schema, config: &Config) -> Result<AvroWriter> {
+        Ok(AvroWriter {
+            types: Types::new(schema)?,
+            fills_defaults: !config.flag(IGNORE_DEFAULT),
+            scrubs: config.flag(SCRUB),
+        })
+    }
+
+    fn value(&self, id: Id, schema: Option<&Schema>, value: &Value, out: &mut Vec<u8>) -> Result<()> {
+        let node = &self.types.nodes[id];
+        match (&node.kind, value) {
+            (Kind::Union(branches), _) => self.union(branches, schema, value, out),
+            (Kind::Record(members), _) if node.is_anything() => self.anything(members, value, out),
+            (Kind::Record(members), Value::Struct(_) | Value::Map(_)) => {
+                self.record(members, schema, value, out)
+            }
+            (Kind::Array(of), Value::Array(items)) => {
+                block(items, out, |item, out| self.value(*of, item_schema(schema), item, out))
+            }
+            (Kind::Array(of) | Kind::Map(of), Value::Map(entries)) => {
+                let ((keys, values), entry) = (entry_schemas(schema), &self.types.nodes[*of]);
+                block(entries, out, |(key, value), out| match (&node.kind, &entry.kind, key) {
+                    (Kind::Map(_), _, Value::String(key)) => {
+                        bytes(key.as_bytes(), out);
+                        self.value(*of, values, value, out)
+                    }
+                    (Kind::Array(_), Kind::Record(members), _) if entry.is_entry => {
+                        self.value(members[0].of, keys, key, out)?;
+                        self.value(members[1].of, values, value, out)
+                    }
+                    _ => refuse!("the Avro type has no place for a key that is {}", value_name(key)),
+                })
+            }
+            (_, Value::Bytes(unscaled)) => match (schema.and_then(Logical::of), node.scale) {
+                (Some(Logical::Decimal(own)), Some(scale)) if own != scale => single(
+                    node,
+                    &Value::Bytes(Decimal::from_bytes(unscaled, own)?.rescaled(scale)?.to_bytes()),
+                    out,
+                ),
+                _ => single(node, value, out),
+            },
+            _ => single(node, value, out),
+        }
+    }
+
+    fn union(
+        &self,
+        branches: &[Id],
+        mut schema: Option<&Schema>,
+        mut value: &Value,
+        out: &mut Vec<u8>,
+    ) -> Result<()> {
+        let mut wanted = schema.and_then(|schema| schema.name.as_deref());
+        if let (Some(UNION), Some(union), Value::Struct(values)) = (wanted, schema, value) {
+            let chosen = union.fields().iter().zip(values).find(|(_, value)| !matches!(value, Value::Null));
+            (wanted, schema) =
+                (chosen.map(|(field, _)| &*field.name), chosen.map(|(field, _)| &*field.schema));
+            value = chosen.map_or(&Value::Null, |(_, value)| value);
+        }
+        let node = |index: &usize| &self.types.nodes[branches[*index]];
+        let is_wanted =
+            |index: &usize| wanted.is_some_and(|name| simple_name(name) == node(index).type_name(false));
+        let fitting = (0..branches.len()).filter_map(|index| Some((fit(node(&index), value)?, index)));
+        let Some((_, index)) =
+            fitting.min_by_key(|(rank, index)| (branches.len() > 2 && !is_wanted(index), *rank))
+        else {
+            refuse!("no branch of the Avro union fits a value that is {}", value_name(value));
+        };
+        long(index as i64, out);
+        self.value(branches[index], schema, value, out)
+    }
+
+    fn record(
+        &self,
+        members: &[Member],
+        schema: Option<&Schema>,
+        value: &Value,
+        out: &mut Vec<u8>,
+    ) -> Result<()> {
+        let fields = schema.map_or(&[][..], Schema::fields);
+        for (index, member) in members.iter().enumerate() {
+            let is_named =
+                |name: &str| name == member.name || (self.scrubs && identifier(name, true) == member.name);
+            let found = match value {
+                Value::Struct(values) => {
+                    let position = [index].into_iter().chain(0..fields.len());
+                    let mut pairs =
+                        position.filter_map(|position| fields.get(position).zip(values.get(position)));
+                    pairs.find(|(field, _)| is_named(&field.name)).map(|(field, value)| {
+                        let fills = self.fills_defaults || !field.schema.optional;
+                        (Some(&*field.schema), if fills { or_default(&field.schema, value) } else { value })
+                    })
+                }
+                Value::Map(entries) => (entries.iter())
+                    .find(|(key, _)| matches!(key, Value::String(key) if is_named(key)))
+                    .map(|(_, value)| (entry_schemas(schema).1, value)),
+                _ => None,
+            };
+            let written = match (found, &member.default) {
+                (Some((schema, value)), _) => self.value(member.of, schema, value, out),
+                (None, Some(default)) => write_default(&self.types, member.of, default, 0, out),
+                (None, None) => self.value(member.of, None, &Value::Null, out),
+            };
+            written.map_err(|error| in_field(&member.name, error))?;
+        }
+        Ok(())
+    }
+
+    /// All fields are null, except for the one of the value's type.
+    fn anything(&self, members: &[Member], value: &Value, out: &mut Vec<u8>) -> Result<()> {
+        let name = match value {
+            Value::Int8(_) | Value::Int16(_) | Value::Int32(_) => "int",
+            Value::Int64(_) => "long",
+            Value::Float32(_) => "float",
+            Value::Float64(_) => "double",
+            Value::Struct(_) => refuse!("a struct has no schema"),
+            _ => value_name(value),
+        };
+        members.iter().try_for_each(|member| match &self.types.nodes[member.of].kind {
+            Kind::Union(branches)
+                if branches.iter().all(|branch| !self.types.nodes[*branch].is_anything()) =>
+            {
+                self.union(branches, None, if member.name == name { value } else { &Value::Null }, out)
+            }
+            _ => refuse!("the record `Anything` is not that of Confluent's converter"),
+        })
+    }
+}
+
+/// How well a branch fits: 0 is best.
+fn fit(node: &Node, value: &Value) -> Option<u8> {
+    let is_small = matches!(value, Value::Int8(_) | Value::Int16(_) | Value::Int32(_));
+    Some(match (&node.kind, value) {
+        (Kind::Null, Value::Null)
+        | (Kind::Primitive(Type::String), Value::String(_))
+        | (Kind::Primitive(Type::Bytes), Value::Bytes(_))
+        | (Kind::Primitive(Type::Boolean), Value::Boolean(_))
+        | (Kind::Primitive(Type::Int64), Value::Int64(_))
+        | (Kind::Primitive(Type::Float32), Value::Float32(_))
+        | (Kind::Primitive(Type::Float64), Value::Float64(_))
+        | (Kind::Array(_), Value::Array(_))
+        | (Kind::Map(_), Value::Map(_))
+        | (Kind::Record(_), Value::Struct(_)) => 0,
+        (Kind::Primitive(Type::Int8 | Type::Int16 | Type::Int32), _) if is_small => 0,
+        (Kind::Enum(_), Value::String(_))
+        | (Kind::Fixed(_), Value::Bytes(_))
+        | (Kind::Primitive(Type::Float64), Value::Float32(_))
+        | (Kind::Record(_), Value::Map(_)) => 1,
+        (Kind::Array(_), Value::Map(_)) => 2,
+        (Kind::Primitive(Type::Int32 | Type::Int64), _) if integer(value).is_some() => 1,
+        (Kind::Primitive(Type::Float32 | Type::Float64), _) if integer(value).is_some() => 2,
+        _ => return None,
+    })
+}
+
+/// A value that is no container. Numbers are promoted as Avro promotes them.
+fn single(node: &Node, value: &Value, out: &mut Vec<u8>) -> Result<()> {
+    match (&node.kind, value, integer(value)) {
+        (Kind::Null, Value::Null, _) => {}
+        (Kind::Primitive(Type::String | Type::Bytes), Value::String(text), _) => bytes(text.as_bytes(), out),
+        (Kind::Primitive(Type::Bytes), Value::Bytes(own), _) => bytes(own, out),
+        (Kind::Primitive(Type::Boolean), Value::Boolean(flag), _) => out.push((*flag).into()),
+        (Kind::Primitive(Type::Float32), Value::Float32(number), _) => out.extend(number.to_le_bytes()),
+        (Kind::Primitive(Type::Float64), Value::Float64(number), _) => out.extend(number.to_le_bytes()),
+        (Kind::Primitive(Type::Float64), Value::Float32(number), _) => {
+            out.extend(f64::from(*number).to_le_bytes())
+        }
+        (Kind::Primitive(Type::Float32), _, Some(number)) => out.extend((number as f32).to_le_bytes()),
+        (Kind::Primitive(Type::Float64), _, Some(number)) => out.extend((number as f64).to_le_bytes()),
+        (Kind::Primitive(kind), _, Some(number)) => integer_as(kind, number).map(|_| long(number, out))?,
+        (Kind::Enum(symbols), Value::String(text), _) => {
+            match symbols.iter().position(|symbol| symbol == text) {
+                Some(index) => long(index as i64, out),
+                None => refuse!("the value is not a symbol of the enum {}", node.name),
+            }
+        }
+        (Kind::Fixed(size), Value::Bytes(own), _) if own.len() == *size => out.extend_from_slice(own),
+        (Kind::Fixed(size @ ..=1024), Value::Bytes(own), _) if node.scale.is_some() && own.len() < *size => {
+            let sign = if own.first().is_some_and(|first| *first >= 0x80) { 0xff } else { 0 };
+            out.extend(std::iter::repeat_n(sign, size - own.len()).chain(own.iter().copied()));
+        }
+        _ => return Err(unfit(node, value)),
+    }
+    Ok(())
+}
+
+/// Encodes a default, which the schema has in JSON.
+pub fn write_default(types: &Types, id: Id, json: &Json, depth: usize, out: &mut Vec<u8>) -> Result<()> {
+    if depth > MAX_DEPTH || out.len() > DEFAULT_BYTES_MAX {
+        refuse!("the default is too large");
+    }
+    let (node, nested) = (&types.nodes[id], |id, json: &Json, out: &mut Vec<u8>| {
+        write_default(types, id, json, depth + 1, out)
+    });
+    match (&node.kind, json) {
+        (Kind::Union(branches), _) if !branches.is_empty() => {
+            out.push(0);
+            nested(branches[0], json, out)
+        }
+        (Kind::Array(of), Json::Array(items)) => block(items, out, |item, out| nested(*of, item, out)),
+        (Kind::Map(of), Json::Object(members)) => block(members, out, |(key, value), out| {
+            bytes(key.as_bytes(), out);
+            nested(*of, value, out)
+        }),
+        // only fields that take bytes may be missing, which limits the time too
+        (Kind::Record(members), Json::Object(_)) => members.iter().try_for_each(|member| {
+            let before = out.len();
+            let given = json.get(&member.name);
+            nested(member.of, given.or(member.default.as_ref()).unwrap_or(&Json::Null), out)?;
+            if given.is_none() && out.len() == before {
+                refuse!("the default lacks the field `{}`", member.name)
+            } else {
+                Ok(())
+            }
+        }),
+        (Kind::Primitive(Type::Bytes) | Kind::Fixed(_), Json::String(text)) => {
+            single(node, &Value::Bytes(text.chars().map(|next| next as u8).collect()), out)
+        }
+        (Kind::Enum(_), Json::String(text)) => single(node, &Value::String(text.to_string()), out),
+        (Kind::Primitive(kind), _) => single(node, &read_primitive(&Schema::new(kind.clone()), json)?, out),
+        (Kind::Null, Json::Null) => Ok(()),
+        _ => refuse!("the default does not fit the Avro type {}", node.type_name(true)),
+    }
+}

@@ -1,0 +1,200 @@
+//! The Connect schema of a Protobuf message.
+
+use std::sync::Arc;
+
+use milena_connect_api::{Config, Field, Result, Schema, Type};
+use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor, OneofDescriptor};
+
+use super::{DATE, DECIMAL, ENUM, PRECISION, TAG, TIME, TIMESTAMP, TYPE, UNION, is_wrapper};
+use crate::cache::own_weight;
+use crate::model::{Logical, structure};
+use crate::registry::Unfolding;
+
+#[derive(Clone, Copy)]
+pub struct Options {
+    has_full_names: bool,
+    marks_optional: bool,
+    wraps_optional: bool,
+    unwraps_records: bool,
+    numbers_unions: bool,
+}
+
+impl Options {
+    pub fn new(config: &Config) -> Options {
+        Options {
+            has_full_names: config.flag("enhanced.protobuf.schema.support"),
+            marks_optional: config.flag("optional.for.nullables"),
+            wraps_optional: config.flag("wrapper.for.nullables"),
+            unwraps_records: config.flag("wrapper.for.raw.primitives"),
+            numbers_unions: config.flag("generate.index.for.unions"),
+        }
+    }
+}
+
+/// The fields of a message's struct are first these, then [`plain_fields`].
+pub fn unions(message: &MessageDescriptor) -> impl Iterator<Item = OneofDescriptor> {
+    message.oneofs().filter(|oneof| !oneof.is_synthetic())
+}
+
+/// In the order of the file.
+pub fn plain_fields(message: &MessageDescriptor) -> Vec<FieldDescriptor> {
+    let declared =
+        message.descriptor_proto().field.iter().filter_map(|field| message.get_field_by_name(field.name()));
+    declared.filter(|field| field.containing_oneof().is_none_or(|oneof| oneof.is_synthetic())).collect()
+}
+
+pub fn interpret(message: &MessageDescriptor, options: Options) -> Result<Schema> {
+    Interpreter { options, unfolding: Unfolding::default() }.message(message)
+}
+
+struct Interpreter {
+    options: Options,
+    unfolding: Unfolding,
+}
+
+impl Interpreter {
+    fn name<'a>(&self, full: &'a str) -> &'a str {
+        if self.options.has_full_names { full } else { full.rsplit('.').next().unwrap_or(full) }
+    }
+
+    fn message(&mut self, message: &MessageDescriptor) -> Result<Schema> {
+        let unwraps = self.options.unwraps_records || self.options.wraps_optional;
+        if let Some(kind) = message.get_field(1).and_then(|value| scalar(&value.kind()))
+            && unwraps
+            && is_wrapper(message.full_name())
+        {
+            return Ok(Schema::new(kind));
+        }
+        self.unfolding.enter(message.full_name())?;
+        let mut fields = Vec::new();
+        for (index, oneof) in unions(message).enumerate() {
+            let members =
+                oneof.fields().map(|field| Ok(Field::new(field.name(), self.field(&field)?.or_null())));
+            let schema = Schema::new(Type::Struct(members.collect::<Result<_>>()?));
+            let name = if self.options.numbers_unions {
+                format!("{}_{index}", oneof.name())
+            } else {
+                oneof.name().into()
+            };
+            fields.push(Field::new(
+                name,
+                schema.named(format!("{UNION}{}", self.name(oneof.full_name()))).or_null(),
+            ));
+        }
+        for field in plain_fields(message) {
+            fields.push(Field::new(field.name(), self.field(&field)?));
+        }
+        let schema = Schema::new(structure(fields)?).named(self.name(message.full_name()));
+        self.unfolding.leave(message.full_name(), own_weight(&schema))?;
+        Ok(schema)
+    }
+
+    fn field(&mut self, field: &FieldDescriptor) -> Result<Schema> {
+        self.unfolding.enter("")?;
+        let mut schema = self.single(field)?;
+        let bytes = own_weight(&schema);
+        if field.is_list() && !matches!(schema.kind, Type::Map(..)) {
+            schema = Schema::new(Type::Array(Arc::new(schema.or_null()))).or_null();
+        }
+        let Options { marks_optional, wraps_optional, .. } = self.options;
+        schema.optional |= field.supports_presence() || !(marks_optional || wraps_optional);
+        self.unfolding.leave("", bytes)?;
+        Ok(schema.with_parameter(TAG, field.number().to_string()))
+    }
+
+    fn single(&mut self, field: &FieldDescriptor) -> Result<Schema> {
+        let kind = field.kind();
+        let schema = match &kind {
+            Kind::Enum(of) => {
+                let plain = Schema::new(Type::String)
+                    .named(self.name(of.full_name()))
+                    .with_parameter(ENUM, of.name());
+                let values = of.enum_descriptor_proto().value.iter();
+                values.fold(plain, |schema, value| {
+                    schema.with_parameter(format!("{ENUM}.{}", value.name()), value.number().to_string())
+                })
+            }
+            Kind::Message(of) => self.nested(field, of)?,
+            _ => {
+                let schema = Schema::new(match (&kind, meta(field, "connect.type").as_deref()) {
+                    (Kind::Int32, Some("int8")) => Type::Int8,
+                    (Kind::Int32, Some("int16")) => Type::Int16,
+                    _ => scalar(&kind).unwrap_or(Type::Bytes),
+                });
+                let is_special = matches!(schema.kind, Type::Int32 | Type::Int64)
+                    && !matches!(kind, Kind::Int32 | Kind::Int64);
+                return Ok(if is_special {
+                    schema.with_parameter(TYPE, format!("{kind:?}"))
+                } else {
+                    schema
+                });
+            }
+        };
+        Ok(schema.or_null())
+    }
+
+    fn nested(&mut self, field: &FieldDescriptor, of: &MessageDescriptor) -> Result<Schema> {
+        let entry: Vec<_> = of.fields().take(3).collect();
+        Ok(match (of.full_name(), &entry[..], of.full_name().strip_suffix("Entry")) {
+            (DECIMAL, ..) => {
+                let schema =
+                    Schema::decimal(meta(field, "scale").and_then(|scale| scale.parse().ok()).unwrap_or(0));
+                meta(field, "precision")
+                    .into_iter()
+                    .fold(schema, |schema, digits| schema.with_parameter(PRECISION, digits))
+            }
+            (DATE, ..) => Logical::Date.schema(),
+            (TIME, ..) => Logical::Time.schema(),
+            (TIMESTAMP, ..) => Logical::Timestamp.schema(),
+            (_, [key, value], Some(name))
+                if (field.is_list() || field.is_map()) && (key.name(), value.name()) == ("key", "value") =>
+            {
+                let kind = Type::Map(Arc::new(self.field(key)?), Arc::new(self.field(value)?));
+                Schema::new(kind).named(snake_case(self.name(name)))
+            }
+            _ => self.message(of)?,
+        })
+    }
+}
+
+/// Only the part after the last dot changes.
+fn snake_case(name: &str) -> String {
+    let start = name.rfind('.').map_or(0, |dot| dot + 1);
+    let letter = |(index, next): (usize, char)| match next.is_ascii_uppercase() && index >= start {
+        true if index > start => format!("_{}", next.to_ascii_lowercase()),
+        true => next.to_ascii_lowercase().to_string(),
+        false => next.to_string(),
+    };
+    name.char_indices().map(letter).collect()
+}
+
+fn scalar(kind: &Kind) -> Option<Type> {
+    Some(match kind {
+        Kind::Int32 | Kind::Sint32 | Kind::Sfixed32 => Type::Int32,
+        Kind::Float => Type::Float32,
+        Kind::Double => Type::Float64,
+        Kind::Bool => Type::Boolean,
+        Kind::String => Type::String,
+        Kind::Bytes => Type::Bytes,
+        Kind::Message(_) | Kind::Enum(_) => return None,
+        _ => Type::Int64,
+    })
+}
+
+/// An entry of the `params` in the option `confluent.field_meta`.
+fn meta(field: &FieldDescriptor, key: &str) -> Option<String> {
+    let options = field.options();
+    let (_, meta) =
+        options.extensions().find(|(extension, _)| extension.full_name() == "confluent.field_meta")?;
+    let text = |entry: &prost_reflect::Value, name| {
+        Some(entry.as_message()?.get_field_by_name(name)?.as_str()?.to_owned())
+    };
+    match &*meta.as_message()?.get_field_by_name("params")? {
+        prost_reflect::Value::Map(entries) => {
+            Some(entries.get(&prost_reflect::MapKey::String(key.into()))?.as_str()?.into())
+        }
+        entries => {
+            text(entries.as_list()?.iter().find(|entry| text(entry, "key").as_deref() == Some(key))?, "value")
+        }
+    }
+}
