@@ -223,6 +223,9 @@ impl WindowRule {
                     None
                 }
             }
+            WindowRule::Sliding(SlidingWindows { difference: 0, .. }) => {
+                Some("the size of windows must be at least 1 ms".to_owned())
+            }
             WindowRule::Session(SessionWindows { gap: 0, .. }) => {
                 Some("the gap of sessions must be at least 1 ms".to_owned())
             }

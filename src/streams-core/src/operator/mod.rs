@@ -125,7 +125,7 @@ impl Operator {
         }
     }
 
-    /// Continues after `Context::resume_later`. The `old` of `message` holds the key at which the last page ended.
+    /// Continues after `Context::resume_later`. The `old` of `message` says where the last page ended.
     pub async fn resume(&self, context: &mut Context, message: Message) -> Result<(), Fault> {
         match self {
             Operator::Aggregate(aggregate) => aggregate.emit_closed(context, message).await,

@@ -102,8 +102,13 @@ impl StreamJoin {
         state.select(key)?;
         state.sequence = (state.sequence.max(0) & i64::from(i32::MAX)) + 1;
         state.select_slot(Slot { time: message.timestamp, tail: state.sequence & i64::from(i32::MAX) });
-        state.write(message.value.any(), message.timestamp, &[])?;
-        if message.timestamp < state.horizon() && !message.value.is_null() {
+        let Some(value) = message.value.any() else {
+            // Kafka Streams logs a tombstone, and the retention does not count from it
+            state.erase(message.timestamp);
+            return Ok(());
+        };
+        state.write(Some(value), message.timestamp, &[])?;
+        if message.timestamp < state.horizon() {
             context.skip(Skip::Expired { stream_time: self.stream_time(context) });
         }
         Ok(())
@@ -165,6 +170,9 @@ impl StreamJoin {
     }
 
     /// Emits one page of the records whose windows have closed without a partner. After the last page it joins `message`.
+    ///
+    /// Kafka Streams stops at the record after it has seen open windows of both sides, and searches again when the window
+    /// of the last record that it saw has closed. That decides when results leave, so it is the same here.
     pub async fn emit_unjoined(
         &self,
         context: &mut Context,
@@ -172,62 +180,61 @@ impl StreamJoin {
         side: Side,
     ) -> Result<(), Fault> {
         let (Some(waiting), now) = (self.waiting, self.stream_time(context)) else { return Ok(()) };
-        let cursor = message.old.take().typed::<Bytes>();
-        let state = &mut context.stores[waiting];
+        let (cursor, open) = message.old.take().typed::<(Bytes, [bool; 2])>().unzip();
+        let (state, mut open) = (&mut context.stores[waiting], open.unwrap_or_default());
         let front = state.front.to_be_bytes();
         let page =
             page_after(&*state.raw, cursor.as_ref(), Bound::Included(&front), Bound::Unbounded).await?;
         if cursor.is_none() {
             (state.emitted, state.front) = (i64::MAX, i64::MAX);
         }
-        // Kafka Streams stops at the record after it has seen open windows of both sides, and searches again when the
-        // window of the last record that it saw has closed
-        let (mut open, mut more) = ([false; 2], page.len() == PAGE);
-        let mut closable = false;
+        let (mut last, mut near_closed) = (page.get(PAGE - 1).map(|(key, _)| key), false);
         for (raw, list) in &page {
             let state = &mut context.stores[waiting];
-            let (time, of, key) = split_key(state, raw)?;
-            state.emitted = time;
-            if open == [true; 2] {
-                more = false;
+            let (time, of, _) = split_key(state, raw)?;
+            let (stop, is_open) = (open == [true; 2], self.is_open(time, of, now));
+            (state.emitted, open[of as usize]) = (time, open[of as usize] || is_open);
+            state.front = if is_open { state.front.min(time) } else { state.front };
+            near_closed |= !is_open || self.kind == JoinKind::Outer && !self.is_open(time, of.other(), now);
+            // each record of a list counts as one
+            if stop || open == [true; 2] && split_list(state, list)?.len() > 1 {
+                last = None;
                 break;
             }
-            closable = [Side::Left, Side::Right]
-                .into_iter()
-                .any(|of| self.kind.keeps(of) && !self.is_open(time, of, now));
-            if self.is_open(time, of, now) {
-                (open[of as usize], state.front) = (true, state.front.min(time));
-                // each record of a list counts as one
-                if open == [true; 2] && split_list(state, list)?.len() > 1 {
-                    more = false;
-                    break;
-                }
-                continue;
-            }
-            let (key, items) = (state.spec.decode(&state.spec.keys, key)?, split_list(state, list)?);
-            state.put_raw(raw, None, message.timestamp);
-            for item in items {
-                let values = &context.stores[self.stores[of as usize]].spec.values;
-                let value = context.stores[waiting].spec.decode(values, &item[1..])?;
-                context.emit(message.derive(key.clone(), of.join(&self.joiner, &value, &Datum::Null), time));
+            if !is_open {
+                self.emit_list(context, &message, waiting, (raw, list))?;
             }
         }
-        let state = &mut context.stores[waiting];
-        match page.last().filter(|_| more) {
-            Some((last, _)) if closable => {
-                context.resume_later(Message { old: Datum::new(last.clone()), ..message });
+        if let Some(last) = last {
+            if near_closed || open == [true; 2] {
+                context.resume_later(Message { old: Datum::new((last.clone(), open)), ..message });
                 return Ok(());
             }
-            // all others are open, and need not be read
-            Some(_) => {
-                if let Some((last, _)) =
-                    state.raw.scan(Bound::Unbounded, Bound::Unbounded, true, 1).await?.first()
-                {
-                    state.emitted = split_key(state, last)?.0;
-                }
+            // a whole page of one side is open, so all later records are, and need not be read
+            let state = &mut context.stores[waiting];
+            for (newest, _) in state.raw.scan(Bound::Unbounded, Bound::Unbounded, true, 1).await? {
+                state.emitted = split_key(state, &newest)?.0;
             }
-            None => {}
         }
         self.join(context, message, side).await
+    }
+
+    fn emit_list(
+        &self,
+        context: &mut Context,
+        message: &Message,
+        waiting: usize,
+        (raw, list): (&[u8], &[u8]),
+    ) -> Result<(), Fault> {
+        let state = &mut context.stores[waiting];
+        let (time, side, key) = split_key(state, raw)?;
+        let (key, items) = (state.spec.decode(&state.spec.keys, key)?, split_list(state, list)?);
+        state.put_raw(raw, None, message.timestamp);
+        for item in items {
+            let values = &context.stores[self.stores[side as usize]].spec.values;
+            let value = context.stores[waiting].spec.decode(values, &item[1..])?;
+            context.emit(message.derive(key.clone(), side.join(&self.joiner, &value, &Datum::Null), time));
+        }
+        Ok(())
     }
 }

@@ -59,6 +59,13 @@ pub(super) struct Cache {
     scratch: Vec<u8>,
 }
 
+/// Grows by a quarter instead of doubling, since the step that takes the cache over its limit comes before the flush.
+fn reserve<T>(vector: &mut Vec<T>, more: usize) {
+    if vector.capacity() - vector.len() < more {
+        vector.reserve_exact(more.max(vector.len() / 4));
+    }
+}
+
 impl Cache {
     pub fn new(seed: u64) -> Cache {
         Cache { seed, ..Cache::default() }
@@ -119,6 +126,7 @@ impl Cache {
             let old = std::mem::replace(&mut self.buckets, larger);
             old.into_iter().filter(|bucket| bucket.item != 0).for_each(|bucket| self.link(bucket));
         }
+        reserve(&mut self.items, 1);
         self.items.push(Item { at: 0, key: 0, value: 0, headers: 0, room: 0, timestamp: 0, update: 0 });
         self.link(Bucket { hash, item: self.items.len() as u32 });
         self.items.len() - 1
@@ -140,6 +148,7 @@ impl Cache {
         if needed > item.room {
             // an aggregate that grows must not leave a copy behind at each update
             (item.at, item.room) = (self.buffer.len(), needed.max(item.room * 2));
+            reserve(&mut self.buffer, item.room);
             self.buffer.extend_from_slice(key);
             self.buffer.resize(item.at + item.room, 0);
         }

@@ -128,7 +128,9 @@ impl StoreSpec {
                 if segments.indexed {
                     store.put(&segments.index(key, slot), value.map(|_| &[][..]));
                 }
-                store.expire(segments.first_live(slot.time));
+                if value.is_some() {
+                    store.expire(segments.first_live(slot.time));
+                }
             }
             Layout::Buffer if value.is_some() && !record.headers.contains(&BUFFER_VERSION) => {
                 return Err(self.damaged("a record is not in version 3 of the format of buffers").into());

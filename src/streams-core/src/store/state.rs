@@ -124,7 +124,8 @@ impl State {
 
     /// The earliest time within the retention.
     pub fn horizon(&self) -> i64 {
-        let kept = |segments: &Segments| self.observed.saturating_sub(segments.retention).saturating_add(1);
+        let kept =
+            |segments: &Segments| self.observed.saturating_sub(segments.retention.max(1)).saturating_add(1);
         self.spec.segments().map_or(0, kept).max(0)
     }
 
@@ -182,6 +183,11 @@ impl State {
         Ok(())
     }
 
+    /// Deletes the selected key of a store without cache or index. Unlike `write`, it does not advance `observed`.
+    pub fn erase(&mut self, timestamp: i64) {
+        put(&self.spec, &mut *self.raw, &mut self.log, (&self.key, None), timestamp);
+    }
+
     /// Writes an entry of a store whose operator has a format of its own.
     pub fn put_raw(&mut self, key: &[u8], value: Option<&[u8]>, timestamp: i64) {
         put(&self.spec, &mut *self.raw, &mut self.log, (key, value), timestamp);
@@ -195,8 +201,8 @@ impl State {
         }
     }
 
-    /// Writes the next update of the cache to the store, and returns it for the operators downstream. `None` at the end.
-    pub async fn flush_next(&mut self) -> Result<Option<Message>, Fault> {
+    /// Writes the next update of the cache to the store, and returns it if an operator downstream `wants` it.
+    pub async fn flush_next(&mut self, wants: bool) -> Result<Option<Message>, Fault> {
         let Some(cache) = &mut self.cache else { return Ok(None) };
         self.flushing = cache.next_to_flush();
         let Some(update) = self.flushing.and_then(|index| cache.flushed(index)) else {
@@ -205,6 +211,9 @@ impl State {
         };
         let old = if self.spec.send_old { self.raw.get(update.key).await? } else { None };
         put(&self.spec, &mut *self.raw, &mut self.log, (update.key, update.value), update.timestamp);
+        if !wants {
+            return Ok(None);
+        }
         Ok(Some(Message {
             key: self.spec.key(update.key)?,
             value: stored(&self.spec, update.value)?.0,

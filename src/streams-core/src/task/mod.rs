@@ -239,7 +239,8 @@ impl Task {
             } else if let Some((timer, time)) = self.due_timer() {
                 self.call_processor(Err((timer, time))).await
             } else if let Some(store) = self.store_to_flush() {
-                let update = self.context.stores[store].flush_next().await;
+                let wants = !self.plan.nodes[self.context.node].children.is_empty();
+                let update = self.context.stores[store].flush_next(wants).await;
                 update.map(|message| self.context.emitted.extend(message))
             } else {
                 return Ok(());

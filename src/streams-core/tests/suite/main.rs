@@ -1,0 +1,13 @@
+//! The tests of the crate, in one executable.
+
+mod arbitrary;
+mod errors;
+mod golden;
+mod large;
+mod manual;
+mod mistakes;
+mod support;
+mod tasks;
+
+#[global_allocator]
+static METER: milena_meter::Meter = milena_meter::Meter;
