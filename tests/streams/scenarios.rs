@@ -12,7 +12,7 @@ use milena_streams::{
     Schedule, Serde, Status, StreamRecord, Streams, StreamsConfig, StreamsError, Timer, Topology,
 };
 
-const PATIENCE: Duration = Duration::from_secs(180);
+const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Panics if a scenario fails. The instances keep their state below `directory`.
 pub async fn all(client: Client, directory: String) {
@@ -86,11 +86,15 @@ impl Lab {
             max_wait: Duration::ZERO,
             ..FetchOptions::default()
         };
-        self.client
-            .fetch(&self.topic(topic), PartitionIndex(0), Offset::ZERO, &options)
-            .await
-            .unwrap()
-            .records
+        let (mut reader, mut records) =
+            (self.client.reader(&self.topic(topic), PartitionIndex(0), Offset::ZERO), Vec::new());
+        loop {
+            let fetched = reader.next(&options).await.unwrap();
+            records.extend(fetched.records);
+            if fetched.next_offset >= fetched.last_stable_offset.offset() {
+                return records;
+            }
+        }
     }
 
     async fn values(&self, topic: &str) -> Vec<String> {
