@@ -131,13 +131,20 @@ pub struct JoinWindows {
     pub(crate) before: i64,
     pub(crate) after: i64,
     pub(crate) grace: i64,
+    pub(crate) eager: bool,
     pub(crate) name: Option<String>,
 }
 
 impl JoinWindows {
     /// Records join if they are at most `difference` apart. There is no grace period.
     pub fn of(difference: Duration) -> Self {
-        JoinWindows { before: millis(difference), after: millis(difference), grace: 0, name: None }
+        JoinWindows {
+            before: millis(difference),
+            after: millis(difference),
+            grace: 0,
+            eager: false,
+            name: None,
+        }
     }
 
     /// A record of the right stream may be at most this much earlier than that of the left stream.
@@ -156,6 +163,13 @@ impl JoinWindows {
     #[must_use]
     pub fn grace(self, grace: Duration) -> Self {
         JoinWindows { grace: millis(grace), ..self }
+    }
+
+    /// In left and outer joins, a record that has no partner yet has its result at once, even if one arrives later. Kafka
+    /// Streams' deprecated `JoinWindows.of` does this, with a grace period that fills the retention up to 24 hours.
+    #[must_use]
+    pub fn eager(self) -> Self {
+        JoinWindows { eager: true, ..self }
     }
 
     /// Names the stores and repartition topics of the join, as `withName` and `withStoreName` of `StreamJoined`.

@@ -53,7 +53,7 @@ const SECTIONS: &[Section] = &[
     },
     Section {
         name: "streams-golden",
-        shows: "70 topologies with fresh random inputs write the same records as Kafka Streams' TopologyTestDriver, in the same order",
+        shows: "72 topologies with fresh random inputs write the same records as Kafka Streams' TopologyTestDriver, in the same order",
         command: &["tests/streams/golden/run"],
     },
     Section {

@@ -154,6 +154,7 @@ public class Golden {
         var near = JoinWindows.ofTimeDifferenceAndGrace(ms(8), ms(6));
         var uneven = JoinWindows.ofTimeDifferenceAndGrace(ms(8), ms(2)).before(ms(3)).after(ms(14));
         var strict = JoinWindows.ofTimeDifferenceWithNoGrace(ms(5));
+        @SuppressWarnings("deprecation") var eager = JoinWindows.of(ms(8));
         var named = StreamJoined.<String, String, String>as("pairs").withName("pairs");
         add("join", "ab", b -> stream(b, "a").join(stream(b, "b"), PAIR, near).to("out"));
         add("left_join", "ab", b -> stream(b, "a").leftJoin(stream(b, "b"), PAIR, near).to("out"));
@@ -161,6 +162,8 @@ public class Golden {
         add("left_join_uneven", "ab", b -> stream(b, "a").leftJoin(stream(b, "b"), PAIR, uneven, named).to("out"));
         add("outer_join_uneven", "ab", b -> stream(b, "a").outerJoin(stream(b, "b"), PAIR, uneven, named).to("out"));
         add("outer_join_no_grace", "ab", b -> stream(b, "a").outerJoin(stream(b, "b"), PAIR, strict).to("out"));
+        add("left_join_eager", "ab", b -> stream(b, "a").leftJoin(stream(b, "b"), PAIR, eager).to("out"));
+        add("outer_join_eager", "ab", b -> stream(b, "a").outerJoin(stream(b, "b"), PAIR, eager).to("out"));
         add("self_join", "a", b -> { var a = stream(b, "a"); a.join(a, PAIR, near).to("out"); });
         add("join_rekeyed", "ab", b -> stream(b, "a").selectKey((k, v) -> target(v)).join(stream(b, "b").selectKey((k, v) -> k), PAIR, near, named).to("out"));
         add("left_join_rekeyed", "ab", b -> stream(b, "a").selectKey((k, v) -> target(v)).leftJoin(stream(b, "b"), PAIR, near).to("out"));

@@ -120,7 +120,8 @@ fn join(left: &Flow, right: &Flow, windows: JoinWindows, kind: JoinKind, joiner:
         graph.add_store(format!("{name}-store"), layout, codecs, &StoreOptions::default())
     };
     let stores = [store(&names[0], layout, &left), store(&names[1], layout, &right)];
-    let waiting = (kind != JoinKind::Inner).then(|| store(&shared, Layout::Internal, &left));
+    let waiting =
+        (kind != JoinKind::Inner && !windows.eager).then(|| store(&shared, Layout::Internal, &left));
     graph.stores[stores[0]].clocks = 1;
     drop(graph);
     let all = Vec::from_iter(stores.into_iter().chain(waiting));

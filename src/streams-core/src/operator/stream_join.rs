@@ -132,13 +132,11 @@ impl StreamJoin {
             let value = side.join(&self.joiner, &message.value, partner);
             context.emit(message.derive(message.key.clone(), value, time.max(window.start)));
         }
-        match self.waiting.filter(|_| partners.is_empty() && self.kind.keeps(side)) {
-            Some(waiting) if last >= self.stream_time(context) => {
-                self.wait(context, &message, side, waiting).await?
+        if partners.is_empty() && self.kind.keeps(side) {
+            if let Some(waiting) = self.waiting.filter(|_| last >= self.stream_time(context)) {
+                return self.wait(context, &message, side, waiting).await;
             }
-            Some(_) => context
-                .emit(Message { value: side.join(&self.joiner, &message.value, &Datum::Null), ..message }),
-            None => {}
+            context.emit(Message { value: side.join(&self.joiner, &message.value, &Datum::Null), ..message });
         }
         Ok(())
     }

@@ -215,6 +215,10 @@ fn uneven() -> JoinWindows {
     JoinWindows::of(ms(8)).grace(ms(2)).before(ms(3)).after(ms(14)).named("pairs")
 }
 
+fn eager() -> JoinWindows {
+    JoinWindows::of(ms(8)).grace(ms(86_400_000 - 16)).eager()
+}
+
 fn global(b: &Builder) -> GlobalTable<String, String> {
     b.global_table("g", Serde::string(), Serde::string(), "all")
 }
@@ -228,6 +232,8 @@ pub const STREAM_JOINS: &[Case] = &[
     ("outer_join_no_grace", |b| {
         stream(b, "a").outer_join(&stream(b, "b"), JoinWindows::of(ms(5)), outer).to("out")
     }),
+    ("left_join_eager", |b| stream(b, "a").left_join(&stream(b, "b"), eager(), left).to("out")),
+    ("outer_join_eager", |b| stream(b, "a").outer_join(&stream(b, "b"), eager(), outer).to("out")),
     ("self_join", |b| {
         let a = stream(b, "a");
         a.join(&a, near(), pair).to("out");

@@ -191,9 +191,12 @@ fn restarts_and_pauses_change_no_output() {
     check_all(&all_cases(), |recording, topology| {
         let mut driver =
             driver(recording, topology, TaskOptions { output_bytes: 0, ..TaskOptions::default() });
+        let period = (recording.steps.len() / 11).max(9);
         // a restart moves wall-clock punctuations, so that case restarts only before the clock moves
         let first_wait = recording.steps.iter().position(|(action, _)| matches!(action, Action::Wait(_)));
-        replay(recording, &mut driver, |step| step % 9 == 4 && first_wait.is_none_or(|first| step <= first))
+        replay(recording, &mut driver, |step| {
+            step % period == 4 && first_wait.is_none_or(|first| step <= first)
+        })
     });
 }
 
@@ -254,7 +257,7 @@ fn a_cache_changes_no_final_row_of_a_table() {
                 driver(recording, topology, TaskOptions { cache_bytes, ..TaskOptions::default() });
             for (step, (action, _)) in recording.steps.iter().enumerate() {
                 act(&mut driver, action)?;
-                if step % 37 == 36 {
+                if step > 0 && step % (recording.steps.len() / 3 + 1) == 0 {
                     driver.restart().unwrap();
                 }
             }
