@@ -57,6 +57,26 @@ const SECTIONS: &[Section] = &[
         command: &["tests/streams/golden/run"],
     },
     Section {
+        name: "streams-examples",
+        shows: "the examples of Streams, queries, standbys, dead letters and resets work against Milena and against Apache Kafka",
+        command: &["tests/with-milena", "tests/streams/examples.py"],
+    },
+    Section {
+        name: "streams-kills",
+        shows: "an exactly-once aggregation of 10 million records is exact while its instances are killed every few seconds",
+        command: &["tests/with-milena", "tests/streams/kills.py"],
+    },
+    Section {
+        name: "streams-seeds",
+        shows: "a Streams application gives the test driver's result in 1,000 simulated clusters with failing instances and brokers",
+        command: &["cargo", "campaign", "streams", "--seeds", "1000"],
+    },
+    Section {
+        name: "streams-cost",
+        shows: "rate, CPU and memory of a stateful count, and the restore of 1 GB, compared with Kafka Streams",
+        command: &["tests/with-milena", "tests/streams/bench.py"],
+    },
+    Section {
         name: "postgres",
         shows: "the Postgres connectors log in, take snapshots, release the log of quiet tables and write all types",
         command: &["tests/connect/postgres.py"],
