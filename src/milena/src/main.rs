@@ -26,7 +26,9 @@ fn main() -> ExitCode {
 
 fn run(cli: Cli) -> Result<(), Problem> {
     let host = match cli.command {
-        Command::Registry(_) => Host::with_stack(HostOptions::default(), command::registry::STACK_BYTES),
+        Command::Registry(_) | Command::Connect(_) => {
+            Host::with_stack(HostOptions::default(), command::registry::STACK_BYTES)
+        }
         _ => Host::new(HostOptions::default()),
     };
     let host = host.map_err(|error| format!("cannot start: {error}"))?;
@@ -35,6 +37,8 @@ fn run(cli: Cli) -> Result<(), Problem> {
         match cli.command {
             Command::Serve(serve) => command::serve::run(&host, serve).await,
             Command::Registry(asked) => command::registry::run(&host, asked).await,
+            Command::Connect(asked) => command::connect::run(&host, asked).await,
+            Command::Connector(connector) => command::connector::run(&runtime, connector).await,
             Command::Dev(dev) => command::dev::run(&host, dev).await,
             Command::Format(asked) => command::format::run(&runtime, asked).await,
             Command::RandomUuid => {

@@ -1,115 +1,184 @@
-//! Runs the services of `http.listeners` in a child process, so that a panic in one cannot end the broker.
+//! Runs the services of `http.listeners` in child processes, so that a panic in one cannot end the broker.
 //!
-//! The child gets its settings on standard input, where other users cannot see passwords. It ends when that
+//! A child gets its settings on standard input, where other users cannot see passwords. It ends when that
 //! pipe closes, which also happens if the parent is killed.
 
 #![allow(clippy::disallowed_methods, reason = "the command line starts processes and threads")]
 
 use std::io::{self, Write};
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::os::unix::process::CommandExt;
-use std::path::PathBuf;
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use milena::Node;
-use milena_config::{Origin, ServerConfig, Setting, broker_key};
+use milena_config::{Endpoint, HttpConfig, Origin, ServerConfig, Setting, Settings, broker_key};
 use milena_runtime::Runtime;
+use milena_types::Instant;
+use rustix::process::{Pid, Signal, kill_process};
 
 use super::Problem;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const BACKOFF_MIN: Duration = Duration::from_millis(200);
 const BACKOFF_MAX: Duration = Duration::from_secs(30);
+/// How long children may take to commit their work and leave their groups.
+const STOP_TIMEOUT: Duration = Duration::from_secs(8);
+const STOP_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Whether the services use the key `name`.
-pub fn is_key(name: &str) -> bool {
-    broker_key(name).is_some()
-        && ["http.", "milena.http.", "milena.registry."].iter().any(|start| name.starts_with(start))
+/// A service of `http.listeners`.
+struct Service {
+    /// Its command, which takes `--child` and `--bootstrap`. Its own keys start with `milena.COMMAND.`.
+    command: &'static str,
+    /// What messages call it.
+    title: &'static str,
+    addresses: fn(&HttpConfig) -> &[Endpoint],
+    /// Finds wrong settings before the node starts.
+    check: fn(&Settings) -> Result<(), Problem>,
 }
 
-/// What a node needs to start its child.
+const SERVICES: &[Service] = &[
+    Service {
+        command: "registry",
+        title: "the registry",
+        addresses: |http| &http.registry,
+        check: |_| Ok(()),
+    },
+    Service {
+        command: "connect",
+        title: "the Connect worker",
+        addresses: |http| &http.connect,
+        check: |settings| super::connect::of_node(settings).map(drop),
+    },
+];
+
+/// Whether the service with this command uses the key `name`.
+pub fn is_key(command: &str, name: &str) -> bool {
+    let own = format!("milena.{command}.");
+    broker_key(name).is_some() && ["http.", "milena.http.", &own].iter().any(|start| name.starts_with(start))
+}
+
+/// The children of a node. Dropping this kills them, which loses nothing: all their state is in topics.
+#[derive(Default)]
 pub struct Companions {
     binary: PathBuf,
+    /// The listener for the children: brokers can reach its advertised addresses.
+    listener: String,
+    all: Vec<Companion>,
+}
+
+struct Companion {
+    service: &'static Service,
     /// Pairs of key and value, as one line of JSON.
     settings: String,
-    /// The listener for the child: brokers can reach its advertised addresses.
-    listener: String,
+    process: Option<Child>,
+    /// When it was started, or may be started again.
+    start: Instant,
+    backoff: Duration,
 }
 
 impl Companions {
-    /// `None` if the node has no services. Fails if one of their addresses cannot be bound.
-    pub async fn of(runtime: &Runtime, config: &ServerConfig) -> Result<Option<Companions>, Problem> {
-        if config.http.registry.is_empty() {
-            return Ok(None);
-        }
-        if !config.roles.broker {
-            tracing::warn!("http.listeners is ignored, since this node is not a broker");
-            return Ok(None);
-        }
-        for at in &config.http.registry {
-            let bind = || runtime.network.listen(&at.host, at.port);
-            if bind().await.is_err() {
-                // the child of a node that was just killed may still be ending
-                runtime.sleep(Duration::from_secs(1)).await;
-                bind().await.map_err(|error| format!("http.listeners: {error}"))?;
+    /// Fails if the settings of a service are wrong, or if one of its addresses cannot be bound.
+    pub async fn of(runtime: &Runtime, config: &ServerConfig) -> Result<Companions, Problem> {
+        let mut companions = Companions::default();
+        for service in SERVICES.iter().filter(|service| !(service.addresses)(&config.http).is_empty()) {
+            if !config.roles.broker {
+                tracing::warn!("http.listeners is ignored, since this node is not a broker");
+                break;
             }
+            (service.check)(&config.settings).map_err(|error| format!("{}: {error}", service.title))?;
+            for at in (service.addresses)(&config.http) {
+                let bind = || runtime.network.listen(&at.host, at.port);
+                if bind().await.is_err() {
+                    // the child of a node that was just killed may still be ending
+                    runtime.sleep(Duration::from_secs(1)).await;
+                    bind().await.map_err(|error| format!("http.listeners: {error}"))?;
+                }
+            }
+            let settings = config.settings.iter().filter(|(key, ..)| is_key(service.command, key));
+            let settings: serde_json::Value = settings.map(|(key, value, _)| vec![key, value]).collect();
+            let (settings, start) = (settings.to_string(), runtime.clock.now());
+            companions.all.push(Companion { service, settings, process: None, start, backoff: BACKOFF_MIN });
+            companions.binary =
+                std::env::current_exe().map_err(|error| format!("cannot find this program: {error}"))?;
+            companions.listener = config.inter_broker_listener_name.clone();
         }
-        let settings = config.settings.iter().filter(|(key, ..)| is_key(key));
-        Ok(Some(Companions {
-            binary: std::env::current_exe().map_err(|error| format!("cannot find this program: {error}"))?,
-            settings: settings
-                .map(|(key, value, _)| vec![key, value])
-                .collect::<serde_json::Value>()
-                .to_string(),
-            listener: config.inter_broker_listener_name.clone(),
-        }))
+        Ok(companions)
     }
 
-    async fn run_child(&self, runtime: &Runtime, node: &Node) -> io::Result<ExitStatus> {
-        let listener = node.broker_listeners().find(|(name, _)| *name == self.listener);
-        let mut address = listener.map_or(node.address(), |(_, address)| address);
-        if address.ip().is_unspecified() {
-            address.set_ip(Ipv4Addr::LOCALHOST.into());
-        }
-        let mut command = Command::new(&self.binary);
-        command.args(["registry", "--child", "--bootstrap", &address.to_string()]);
-        // its own group, so that Ctrl-C reaches only the parent
-        let mut child = KilledOnDrop(command.stdin(Stdio::piped()).process_group(0).spawn()?);
-        writeln!(child.0.stdin.as_mut().expect("it is piped"), "{}", self.settings)?;
-        loop {
-            if let Some(status) = child.0.try_wait()? {
-                return Ok(status);
+    /// Keeps the children running. It never returns.
+    pub async fn supervise(&mut self, runtime: &Runtime, node: &Node) {
+        while !self.all.is_empty() {
+            let listener = node.broker_listeners().find(|(name, _)| *name == self.listener);
+            let mut address = listener.map_or(node.address(), |(_, address)| address);
+            if address.ip().is_unspecified() {
+                address.set_ip(Ipv4Addr::LOCALHOST.into());
+            }
+            for companion in &mut self.all {
+                let now = runtime.clock.now();
+                if let Err(reason) = companion.keep_running(&self.binary, address, now) {
+                    companion.ended(&reason, now);
+                }
             }
             runtime.sleep(POLL_INTERVAL).await;
         }
+        std::future::pending().await
     }
-}
 
-/// Keeps the child running until the future is dropped. It never returns.
-pub async fn supervise(runtime: &Runtime, companions: Option<Companions>, node: &Node) {
-    let Some(companions) = companions else { return std::future::pending().await };
-    let mut backoff = BACKOFF_MIN;
-    loop {
-        let started = runtime.clock.now();
-        let end = companions.run_child(runtime, node).await;
-        let reason = end.map_or_else(|error| error.to_string(), |status| status.to_string());
-        if runtime.clock.now().since(started) > BACKOFF_MAX {
-            backoff = BACKOFF_MIN;
+    /// Asks the children to stop, and kills those that take too long. They still need the broker for that.
+    pub async fn stop(mut self, runtime: &Runtime) {
+        let until = runtime.clock.now().after(STOP_TIMEOUT);
+        let mut children: Vec<&mut Child> =
+            self.all.iter_mut().filter_map(|one| one.process.as_mut()).collect();
+        for child in &children {
+            let _ = kill_process(Pid::from_child(child), Signal::TERM);
         }
-        tracing::error!("the registry ended ({reason}); it starts again in {backoff:?}");
-        runtime.sleep(backoff).await;
-        backoff = (backoff * 2).min(BACKOFF_MAX);
+        while runtime.clock.now() < until
+            && children.iter_mut().any(|child| matches!(child.try_wait(), Ok(None)))
+        {
+            runtime.sleep(STOP_POLL_INTERVAL).await;
+        }
     }
 }
 
-/// All state of the child is in topics, so it needs no clean stop.
-struct KilledOnDrop(Child);
+impl Companion {
+    /// Fails with the reason why the child has ended or cannot start.
+    fn keep_running(&mut self, binary: &Path, broker: SocketAddr, now: Instant) -> io::Result<()> {
+        if let Some(child) = &mut self.process {
+            return child.try_wait()?.map_or(Ok(()), |status| Err(io::Error::other(status.to_string())));
+        }
+        if now >= self.start {
+            self.start = now;
+            let mut command = Command::new(binary);
+            command.args([self.service.command, "--child", "--bootstrap", &broker.to_string()]);
+            // its own group, so that Ctrl-C reaches only the parent
+            let child = self.process.insert(command.stdin(Stdio::piped()).process_group(0).spawn()?);
+            writeln!(child.stdin.as_mut().expect("it is piped"), "{}", self.settings)?;
+        }
+        Ok(())
+    }
 
-impl Drop for KilledOnDrop {
+    fn ended(&mut self, reason: &io::Error, now: Instant) {
+        self.kill();
+        if now.since(self.start) > BACKOFF_MAX {
+            self.backoff = BACKOFF_MIN;
+        }
+        tracing::error!("{} ended ({reason}); it starts again in {:?}", self.service.title, self.backoff);
+        (self.start, self.backoff) = (now.after(self.backoff), (self.backoff * 2).min(BACKOFF_MAX));
+    }
+
+    fn kill(&mut self) {
+        if let Some(mut child) = self.process.take() {
+            let _ = child.kill();
+            let _ = child.wait();
+        }
+    }
+}
+
+impl Drop for Companion {
     fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
+        self.kill();
     }
 }
 

@@ -11,7 +11,7 @@ use milena_runtime::{Lane, Runtime, select};
 use milena_types::{NodeId, Uuid};
 
 use super::Problem;
-use super::companions::{Companions, supervise};
+use super::companions::Companions;
 use crate::output;
 
 /// The distance between a node's client port and its controller port.
@@ -111,7 +111,8 @@ async fn live(
 ) -> Result<(), Problem> {
     let id = config.node_id;
     // all nodes have the same `http.listeners`
-    let companions = if id == NodeId(1) { Companions::of(runtime, &config).await? } else { None };
+    let mut companions =
+        if id == NodeId(1) { Companions::of(runtime, &config).await? } else { Companions::default() };
     let node = select! {
         started = Node::start(runtime, config) => started.map_err(|error| format!("node {id}: {error}"))?,
         _ = &mut stopped => return Ok(()),
@@ -119,9 +120,10 @@ async fn live(
     let _ = tell.send(Told::Started).await;
     select! {
         reason = node.failed() => return Err(format!("node {id} failed: {reason}")),
-        () = supervise(runtime, companions, &node) => {}
+        () = companions.supervise(runtime, &node) => {}
         _ = &mut stopped => {}
     }
+    companions.stop(runtime).await;
     node.stop().await.map_err(|reason| format!("node {id} was not stopped cleanly: {reason}"))
 }
 

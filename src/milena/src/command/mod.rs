@@ -3,6 +3,8 @@
 pub mod cluster;
 pub mod companions;
 pub mod configuration;
+pub mod connect;
+pub mod connector;
 pub mod consume;
 pub mod dev;
 pub mod format;
@@ -48,6 +50,8 @@ pub enum Command {
     Dev(dev::Dev),
     /// Run a Schema Registry beside any Kafka cluster
     Registry(registry::RunRegistry),
+    /// Run a Connect worker beside any Kafka cluster
+    Connect(connect::RunConnect),
     /// Prepare a node's directories for a cluster of several nodes
     Format(format::FormatNode),
     /// Print a random id for a cluster or a directory
@@ -66,6 +70,8 @@ pub enum Command {
     Consume(consume::Consume),
     /// Register, list, show, check, compare and delete schemas
     Schema(schema::Schema),
+    /// Create, validate, pause, restart and delete connectors; show their states, logs and offsets
+    Connector(connector::Connector),
 }
 
 /// The cluster to connect to.

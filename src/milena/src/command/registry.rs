@@ -53,8 +53,9 @@ impl RunRegistry {
             all.push(parse_set(text).map_err(|error| format!("{text:?}: {error}"))?);
         }
         // ignoring the keys of Confluent's file would select another topic, or drop authentication
-        let is_foreign =
-            |one: &&Setting| !companions::is_key(&one.key) && !one.key.starts_with("config.providers");
+        let is_foreign = |one: &&Setting| {
+            !companions::is_key("registry", &one.key) && !one.key.starts_with("config.providers")
+        };
         if let Some(Setting { key, origin, .. }) = all.iter().find(is_foreign) {
             return Err(format!(
                 "{origin}: `{key}` is not a key of the registry; see `milena registry --help`"

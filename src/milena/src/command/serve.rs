@@ -9,7 +9,7 @@ use milena_host::Host;
 use milena_runtime::select;
 
 use super::Problem;
-use super::companions::{Companions, supervise};
+use super::companions::Companions;
 use super::configuration::{Configuration, Configured};
 use crate::output;
 
@@ -43,7 +43,7 @@ pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
     let (data, is_broker) = (config.log_dirs.join(","), config.roles.broker);
     let mut signals = host.shutdown_signal().map_err(|error| format!("cannot wait for signals: {error}"))?;
     let runtime = host.runtime();
-    let companions = Companions::of(&runtime, &config).await?;
+    let mut companions = Companions::of(&runtime, &config).await?;
     if let Some((variable, id)) = &cluster_id {
         let formatted = milena::format_new(&runtime, &config, id).await;
         formatted.map_err(|error| format!("{variable}={id}: {error}"))?;
@@ -62,12 +62,12 @@ pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
     greet(&node, &data, is_broker);
     select! {
         reason = node.failed() => return Err(format!("the node failed: {reason}")),
-        () = supervise(&runtime, companions, &node) => {}
+        () = companions.supervise(&runtime, &node) => {}
         _ = signals.next() => {}
     }
     output::line("stopping; a second signal stops at once");
     select! {
-        stopped = node.stop() => stopped.map_err(|reason| format!("the node was not stopped cleanly: {reason}"))?,
+        stopped = async { companions.stop(&runtime).await; node.stop().await } => stopped.map_err(|reason| format!("the node was not stopped cleanly: {reason}"))?,
         _ = signals.next() => return Err("stopped at once; the next start recovers".to_owned()),
     }
     output::line("stopped");

@@ -1,0 +1,113 @@
+//! `milena connect`: runs a Connect worker beside any Kafka cluster, or as the child of `milena serve`.
+
+use std::sync::Arc;
+
+use clap::Args;
+use milena_client::HostPort;
+use milena_config::{Endpoint, HttpConfig, Origin, Setting, Settings, parse_set, read_properties};
+use milena_connect::{Worker, WorkerConfig};
+use milena_host::Host;
+use milena_runtime::select;
+
+use super::sources::{self, LocalSources};
+use super::{Problem, companions};
+use crate::output;
+
+/// The options of a worker.
+#[derive(Args)]
+#[command(after_help = "\
+Examples:
+  milena connect --bootstrap kafka-1:9092,kafka-2:9092
+  milena connect --config connect-distributed.properties
+  milena serve --set http.listeners=connect://127.0.0.1:8083     a broker with its own worker
+
+Workers with the same group.id share their connectors. The keys are Kafka Connect's, and milena.http.*.")]
+pub struct RunConnect {
+    /// The brokers to connect to first, separated by commas [default: bootstrap.servers, or 127.0.0.1:9092]
+    #[arg(
+        long,
+        short = 'b',
+        visible_alias = "bootstrap-server",
+        value_name = "HOST:PORT",
+        value_delimiter = ','
+    )]
+    bootstrap: Vec<HostPort>,
+    /// The address for HTTP; port 0 selects a free port [default: listeners, or 127.0.0.1:8083]
+    #[arg(long, value_name = "HOST:PORT", value_parser = Endpoint::parse)]
+    listen: Option<Endpoint>,
+    /// A properties file
+    #[arg(long, value_name = "FILE")]
+    config: Option<String>,
+    /// A setting as in the file; may be given several times
+    #[arg(long = "set", value_name = "KEY=VALUE")]
+    settings: Vec<String>,
+    /// Take the settings from the parent process, and end with it
+    #[arg(long, hide = true)]
+    child: bool,
+}
+
+fn read(file: Option<&str>) -> Result<Vec<Setting>, Problem> {
+    let Some(file) = file else { return Ok(Vec::new()) };
+    let bytes = sources::read(file).map_err(|error| format!("{file}: {error}"))?;
+    read_properties(&bytes, file).map_err(|error| error.to_string())
+}
+
+fn worker_config(settings: Vec<Setting>) -> Result<WorkerConfig, Problem> {
+    WorkerConfig::with_sources(settings, Arc::new(LocalSources)).map_err(|error| error.to_string())
+}
+
+/// The worker of a node: the file that `milena.connect.config` names, with the node's listeners and HTTP settings.
+pub fn of_node(node: &Settings) -> Result<WorkerConfig, Problem> {
+    let http = HttpConfig::new(node).map_err(|error| error.to_string())?;
+    let mut settings = read(http.connect_config.as_deref())?;
+    for (key, value, _) in node.iter().filter(|(key, ..)| key.starts_with("milena.http.")) {
+        settings.push(Setting { key: key.to_owned(), value: value.to_owned(), origin: Origin::CommandLine });
+    }
+    let mut config = worker_config(settings)?;
+    config.listeners = http.connect;
+    Ok(config)
+}
+
+impl RunConnect {
+    fn config(self) -> Result<WorkerConfig, Problem> {
+        let mut config = if self.child {
+            of_node(&Settings::from(companions::attach_to_parent()?).map_err(|error| error.to_string())?.0)?
+        } else {
+            let mut settings = read(self.config.as_deref())?;
+            for text in &self.settings {
+                settings.push(parse_set(text).map_err(|error| error.to_string())?);
+            }
+            worker_config(settings)?
+        };
+        if !self.bootstrap.is_empty() {
+            config.bootstrap = self.bootstrap;
+        }
+        if let Some(address) = self.listen {
+            config.listeners = vec![address];
+        }
+        Ok(config)
+    }
+}
+
+/// Runs until SIGINT or SIGTERM.
+pub async fn run(host: &Host, asked: RunConnect) -> Result<(), Problem> {
+    let config = asked.config()?;
+    config.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+    let mut signals = host.shutdown_signal().map_err(|error| format!("cannot wait for signals: {error}"))?;
+    let plugins = [milena_connect_files::plugins(), milena_connect_postgres::plugins()].concat();
+    let runtime = host.runtime();
+    let worker = select! {
+        started = Worker::start(&runtime, config, plugins) => {
+            started.map_err(|error| format!("Connect cannot start: {error}"))?
+        }
+        _ = signals.next() => return Ok(()),
+    };
+    for address in worker.addresses() {
+        output::line(format_args!("milena: connect at http://{address}"));
+    }
+    signals.next().await;
+    select! {
+        () = worker.stop() => Ok(()),
+        _ = signals.next() => Err("stopped at once; the tasks continue from their last commits".to_owned()),
+    }
+}

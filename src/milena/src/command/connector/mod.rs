@@ -1,0 +1,241 @@
+//! `milena connector`: manages connectors through the REST API of Connect.
+
+mod file;
+mod show;
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+use milena_http::{HttpClient, HttpError, Method, encode};
+use milena_runtime::Runtime;
+use serde_json::{Value, json};
+
+use self::file::{Definition, Described};
+use super::Problem;
+use crate::output;
+
+/// Longer than a worker waits for its brokers.
+const TIMEOUT: Duration = Duration::from_secs(40);
+
+/// Manage the connectors of Connect.
+#[derive(Args)]
+#[command(after_help = "\
+Examples:
+  milena connector create inventory.json
+  milena connector create --set name=lines --set connector.class=FileStreamSource --set file=/tmp/in.txt --set topic=lines
+  milena connector status inventory                 exits with 1 if it or a task has failed
+  milena connector restart inventory --only-failed
+  milena connector stop inventory && milena connector offsets inventory --reset")]
+pub struct Connector {
+    #[command(subcommand)]
+    action: Action,
+    /// A worker: http://[NAME:PASSWORD@]HOST:PORT
+    #[arg(long, short = 'c', global = true, value_name = "URL", default_value = "http://127.0.0.1:8083")]
+    connect: String,
+    /// Print JSON
+    #[arg(long, global = true)]
+    json: bool,
+}
+
+#[derive(Subcommand)]
+enum Action {
+    /// Create a connector
+    Create {
+        #[command(flatten)]
+        definition: Definition,
+        /// Replace the configuration if the connector exists
+        #[arg(long)]
+        replace: bool,
+    },
+    /// Check a configuration; exits with 1 if it is invalid
+    Validate(Definition),
+    /// List the connectors with their states
+    List,
+    /// Show the states of a connector and its tasks; exits with 1 if one has failed
+    Status(Named),
+    /// Pause the tasks
+    Pause(Named),
+    /// Continue a paused or stopped connector
+    Resume(Named),
+    /// Remove the tasks, so that the offsets can be changed
+    Stop(Named),
+    /// Restart the tasks
+    Restart {
+        #[command(flatten)]
+        named: Named,
+        /// Only this task
+        #[arg(long)]
+        task: Option<usize>,
+        /// Only the tasks that have failed
+        #[arg(long, conflicts_with = "task")]
+        only_failed: bool,
+    },
+    /// Delete a connector; its offsets are kept
+    Delete(Named),
+    /// Print the latest events of the tasks
+    Logs {
+        #[command(flatten)]
+        named: Named,
+        /// Only those of this task
+        #[arg(long)]
+        task: Option<usize>,
+    },
+    /// Show the offsets, or change those of a stopped connector
+    Offsets {
+        #[command(flatten)]
+        named: Named,
+        /// Remove all offsets
+        #[arg(long)]
+        reset: bool,
+        /// Store the offsets in this file, which has the form that --json prints
+        #[arg(long, value_name = "FILE", conflicts_with = "reset")]
+        alter: Option<PathBuf>,
+    },
+}
+
+#[derive(Args)]
+struct Named {
+    /// The name of the connector
+    #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    name: String,
+}
+
+impl Named {
+    fn path(&self, rest: &str) -> String {
+        format!("/connectors/{}{rest}", encode(&self.name))
+    }
+}
+
+struct Api {
+    client: HttpClient,
+    json: bool,
+}
+
+/// Runs the action. Clap does not parse the URL, because its errors would repeat a password.
+pub async fn run(runtime: &Runtime, Connector { action, connect, json }: Connector) -> Result<(), Problem> {
+    let url = connect.parse().map_err(|error| format!("--connect: {error}"))?;
+    let api = Api { client: HttpClient::new(runtime, url, TIMEOUT), json };
+    match action {
+        Action::Create { definition, replace } => api.create(definition.read()?, replace).await,
+        Action::Validate(definition) => api.validate(definition.read()?).await,
+        Action::List => api.get("/connectors?expand=status").await.map(|all| api.print(&all, show::list)),
+        Action::Status(named) => api.status(&named).await,
+        Action::Pause(named) => api.order(Method::PUT, &named, "/pause", "paused").await,
+        Action::Resume(named) => api.order(Method::PUT, &named, "/resume", "resumed").await,
+        Action::Stop(named) => api.order(Method::PUT, &named, "/stop", "stopped").await,
+        Action::Delete(named) => api.order(Method::DELETE, &named, "", "deleted").await,
+        Action::Restart { named, task: Some(task), .. } => {
+            let done = format!("restarted task {task} of");
+            api.order(Method::POST, &named, &format!("/tasks/{task}/restart"), &done).await
+        }
+        Action::Restart { named, only_failed, .. } => {
+            let path = named.path(&format!("/restart?includeTasks=true&onlyFailed={only_failed}"));
+            api.call(Method::POST, &path, None).await.map(|plan| api.print(&plan, show::status))
+        }
+        Action::Logs { named, task } => api.logs(&named, task).await,
+        Action::Offsets { named, reset, alter } => api.offsets(&named, reset, alter).await,
+    }
+}
+
+impl Api {
+    async fn call(&self, method: Method, path: &str, body: Option<Value>) -> Result<Value, Problem> {
+        let body = body.map(|body| ("application/json", body.to_string().into()));
+        let response = self.client.send(method, path, body).await.map_err(|error| match error {
+            HttpError::Unsent(..) => format!(
+                "{error}; name a worker with --connect, or start one with \
+                 milena serve --set http.listeners=connect://127.0.0.1:8083"
+            ),
+            _ => error.to_string(),
+        })?;
+        let (status, url) = (response.status(), self.client.url());
+        match serde_json::from_slice::<Value>(response.body()) {
+            _ if status.is_success() && response.body().is_empty() => Ok(Value::Null),
+            Ok(answer) if status.is_success() => Ok(answer),
+            Ok(Value::Object(error)) if error.contains_key("message") => {
+                Err(show::refusal(&error["message"]))
+            }
+            _ => Err(format!("{url} answered {status}, but not as Connect does")),
+        }
+    }
+
+    async fn get(&self, path: &str) -> Result<Value, Problem> {
+        self.call(Method::GET, path, None).await
+    }
+
+    fn print(&self, answer: &Value, for_people: impl FnOnce(&Value)) {
+        if self.json { _ = output::line(answer) } else { for_people(answer) }
+    }
+
+    async fn order(&self, method: Method, named: &Named, rest: &str, done: &str) -> Result<(), Problem> {
+        self.call(method, &named.path(rest), None).await?;
+        self.print(&json!({ "name": named.name }), |_| show::done(done, &named.name));
+        Ok(())
+    }
+
+    async fn create(
+        &self,
+        Described { config, initial_state }: Described,
+        replace: bool,
+    ) -> Result<(), Problem> {
+        let name = config.get("name").map(show::text).filter(|name| !name.trim().is_empty());
+        let name = name.ok_or("the configuration has no name; add one, or --set name=NAME")?;
+        let named = Named { name: name.trim().to_owned() };
+        let exists = replace
+            && self.get("/connectors").await?.as_array().is_some_and(|all| all.contains(&json!(named.name)));
+        let mut request = json!({ "name": named.name, "config": config });
+        request["config"]["name"] = json!(named.name);
+        let answer = if exists {
+            self.call(Method::PUT, &named.path("/config"), Some(request["config"].take())).await?
+        } else {
+            request["initial_state"] = initial_state.into();
+            self.call(Method::POST, "/connectors", Some(request)).await?
+        };
+        self.print(&answer, |_| show::done(if exists { "updated" } else { "created" }, &named.name));
+        Ok(())
+    }
+
+    async fn validate(&self, Described { config, .. }: Described) -> Result<(), Problem> {
+        let class = config.get("connector.class").map(show::text).unwrap_or_default();
+        let path = format!("/connector-plugins/{}/config/validate", encode(class.trim()));
+        let answer = self.call(Method::PUT, &path, Some(json!(config))).await?;
+        self.print(&answer, show::validation);
+        if answer["error_count"] == 0 { Ok(()) } else { Err("the configuration is invalid".to_owned()) }
+    }
+
+    async fn status(&self, named: &Named) -> Result<(), Problem> {
+        let status = self.get(&named.path("/status")).await?;
+        self.print(&status, show::status);
+        match show::items(&status["tasks"]).chain([&status["connector"]]).any(|one| one["state"] == "FAILED")
+        {
+            true => Err(format!("{} has failed; fix the cause and restart it", named.name)),
+            false => Ok(()),
+        }
+    }
+
+    async fn logs(&self, named: &Named, task: Option<usize>) -> Result<(), Problem> {
+        let count = show::items(&self.get(&named.path("")).await?["tasks"]).count();
+        let mut lines = Vec::new();
+        for task in task.map_or_else(|| (0..count).collect(), |task| vec![task]) {
+            let log = self.get(&named.path(&format!("/tasks/{task}/logs"))).await?;
+            for mut line in show::items(&log).filter(|line| line.is_object()).cloned() {
+                line["task"] = task.into();
+                lines.push(line);
+            }
+        }
+        lines.sort_by_key(|line| line["time"].as_i64());
+        self.print(&lines.into(), show::log);
+        Ok(())
+    }
+
+    async fn offsets(&self, named: &Named, reset: bool, alter: Option<PathBuf>) -> Result<(), Problem> {
+        let path = named.path("/offsets");
+        if let Some(file) = alter {
+            let offsets = file::json(&file::bytes(&file)?, &file.display().to_string())?;
+            self.call(Method::PATCH, &path, Some(offsets)).await?;
+        } else if reset {
+            self.call(Method::DELETE, &path, None).await?;
+        }
+        self.get(&path).await.map(|offsets| self.print(&offsets, show::offsets))
+    }
+}
