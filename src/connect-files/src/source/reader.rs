@@ -259,7 +259,7 @@ impl Reader<'_> {
             Format::JsonLines if line.trim().is_empty() => Ok(None),
             Format::JsonLines => match PlainJson::read(&line) {
                 Ok(value) => Ok(Some(Data::schemaless(value))),
-                Err(error) => Err(Stop::Bad(error.to_string())),
+                Err(error) => Err(Stop::Bad(format!("{error}; each line must be one JSON value"))),
             },
             _ => Ok(Some(Data::new(&self.options.line_schema, Value::String(line)))),
         }

@@ -120,7 +120,12 @@ fn find_header(rows: &[Row]) -> Result<usize, (u64, String)> {
     // a table of one column in which a few values contain the separator
     let is_outlier =
         index > 0 && rows[index..].iter().filter(|row| row.fields().len() > 1).count() <= index.min(1);
-    if rows[index].fields.is_ok() && (is_data || is_outlier) {
+    // merged cells above the names leave gaps
+    let has_gaps = rows[index].fields().iter().take(full).skip(1).any(String::is_empty);
+    let is_names =
+        |row: &Row| row.fields().iter().take(full).all(|name| !name.is_empty() && !is_number(name));
+    let is_upper_row = has_gaps && rows.get(index + 1).is_some_and(is_names);
+    if rows[index].fields.is_ok() && (is_data || is_outlier || is_upper_row) {
         return Err(rows[index].refusal(
             "this does not look like a header; set `csv.header.line`, or `csv.columns` if there is none",
         ));

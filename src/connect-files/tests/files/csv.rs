@@ -66,12 +66,13 @@ fn columns_get_unique_names_and_options_apply() {
 
 #[test]
 fn what_is_unclear_gets_a_message_with_file_and_line() {
-    let cases: [(&[u8], _); 10] = [
+    let cases: [(&[u8], _); 11] = [
         (b"a,b\n\"x\ny\",2\n1,2,3\n4,5\n", "line 4: the row has 3 field(s)"),
         (b"a,b\n1,2\nTotal: 1 row\n", "line 3: the row has 1 field(s)"),
         (b"a,b\n1,\"2\n3,4\n", "line 2: a quote is opened and never closed"),
         (b"a,b\n1,\"x \\\"y\\\"\"\n", "line 2: text follows a closing quote"),
         (b"1,2\n3,4\n", "line 1: this does not look like a header"),
+        (b"Who,,Sum\nid,name,net\n1,a,2\n", "line 1: this does not look like a header"),
         (b"price\n1,5\n2,5\n", "line 2: this does not look like a header"),
         (b"name\nLee, Bo\nAnn\nEve\n", "line 2: this does not look like a header"),
         (b"a,b;c\n1,2;3\n", "line 1: both ',' and ';' could separate"),
