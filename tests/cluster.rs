@@ -265,6 +265,35 @@ fn refuse_another_place(cluster: &Cluster) {
     }
 }
 
+/// Unregisters node 1, which is refused while it runs or has the only copy of a partition.
+fn unregister_the_first_node(cluster: &mut Cluster) {
+    let forget = |cluster: &Cluster| {
+        let told = cluster.command(1, &["cluster", "forget", "1"]);
+        let said = [told.stdout, told.stderr].map(|said| String::from_utf8_lossy(&said).into_owned());
+        (told.status.success(), said.concat())
+    };
+    wait_for("a running broker is not unregistered", || {
+        let (is_forgotten, said) = forget(cluster);
+        assert!(!is_forgotten, "{said}");
+        said.contains("broker 1 is running: stop it first").then_some(())
+    });
+    // like draining
+    cluster.succeed(1, &["cluster", "alter", "--broker", "1", "--set", "cordoned.log.dirs=*"]);
+    cluster.kill(0);
+    // a third of the partitions exist only on this broker
+    wait_for("a broker with the only copy of a partition is not unregistered", || {
+        forget(cluster).1.contains("no other broker has all records of by-").then_some(())
+    });
+    for topic in ["by-three", "by-two"] {
+        cluster.succeed(1, &["topic", "delete", topic]);
+    }
+    let forgotten = "broker 1 is unregistered\ncontroller 1 is unregistered\n";
+    wait_for("a stopped node is unregistered", || {
+        (forget(cluster) == (true, forgotten.to_owned())).then_some(())
+    });
+    assert!(!forget(cluster).0, "a node is unregistered only once");
+}
+
 #[test]
 fn controllers_join_and_leave_a_running_quorum() {
     let mut cluster = Cluster::new("join", &[COMBINED, COMBINED, "controller"], |id, ports| {
@@ -310,31 +339,7 @@ fn controllers_join_and_leave_a_running_quorum() {
         let own = shown.lines().find(|line| line.starts_with("1 "))?;
         own.contains("observer").then_some(())
     });
-    let forget = |cluster: &Cluster| {
-        let told = cluster.command(1, &["cluster", "forget", "1"]);
-        let said = [told.stdout, told.stderr].map(|said| String::from_utf8_lossy(&said).into_owned());
-        (told.status.success(), said.concat())
-    };
-    wait_for("a running broker is not unregistered", || {
-        let (is_forgotten, said) = forget(&cluster);
-        assert!(!is_forgotten, "{said}");
-        said.contains("broker 1 is running: stop it first").then_some(())
-    });
-    // like draining
-    cluster.succeed(1, &["cluster", "alter", "--broker", "1", "--set", "cordoned.log.dirs=*"]);
-    cluster.kill(0);
-    // a third of the partitions exist only on this broker
-    wait_for("a broker with the only copy of a partition is not unregistered", || {
-        forget(&cluster).1.contains("no other broker has all records of by-").then_some(())
-    });
-    for topic in ["by-three", "by-two"] {
-        cluster.succeed(1, &["topic", "delete", topic]);
-    }
-    let forgotten = "broker 1 is unregistered\ncontroller 1 is unregistered\n";
-    wait_for("a stopped node is unregistered", || {
-        (forget(&cluster) == (true, forgotten.to_owned())).then_some(())
-    });
-    assert!(!forget(&cluster).0, "a node is unregistered only once");
+    unregister_the_first_node(&mut cluster);
     comes_back_with_a_new_disk(&mut cluster, &id);
     cluster.stop_all();
 }
