@@ -135,7 +135,7 @@ impl Output {
             self.disk.sync(&self.own_file().await?).await?;
         }
         let mut marker = Marker { number: 0, length: 0, extension: extension.to_owned() };
-        marker.number = self.marker.as_ref().map_or(0, |last| last.number);
+        marker.number = self.marker.as_ref().map_or(0, |last| last.number).max(self.highest_number().await?);
         loop {
             marker.number += 1;
             match self.disk.open(&self.name(&marker), Open::New).await {
@@ -145,6 +145,16 @@ impl Output {
         }
         (self.created, self.written) = (Some(now), 0);
         self.write_marker(marker).await
+    }
+
+    /// Another series may have the same stem, and its older files may have been moved away.
+    async fn highest_number(&self) -> Result<u64> {
+        let number = |name: &str| {
+            let (digits, _) = name.strip_prefix(&self.stem)?.strip_prefix('-')?.split_once('.')?;
+            digits.parse::<u32>().ok().filter(|_| digits.len() == 10)
+        };
+        let entries = self.disk.list("").await?;
+        Ok(entries.iter().filter_map(|entry| number(&entry.name)).max().map_or(0, u64::from))
     }
 
     /// Fails if the file is not as this task left it. The task then starts again from the last flush.

@@ -108,6 +108,14 @@ fn files_roll_by_size_and_by_new_columns() {
 }
 
 #[test]
+fn numbers_of_files_that_were_moved_away_are_not_used_again() {
+    let directory = Directory::new();
+    directory.write("t-3-0000000007.csv", "of another connector\n");
+    Task::open(&directory, "DirectorySink", "format=csv").write("t", &[r#"{"a":1}"#]);
+    assert_eq!(visible(&directory), ["t-3-0000000007.csv", "t-3-0000000008.csv"]);
+}
+
+#[test]
 fn formulas_are_escaped_unless_that_is_turned_off() {
     let row = r#"{"=h":"=1+1","b":" @x","c":"-5","d":"-2+3","e":"a;b"}"#;
     let cases = [
