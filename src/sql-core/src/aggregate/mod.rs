@@ -1,0 +1,194 @@
+//! Aggregate functions: a state that rows are added to, and its result.
+
+mod collect;
+mod distinct;
+mod moments;
+
+pub(crate) use collect::Collect;
+use moments::Moments;
+
+use crate::ast::Arithmetic;
+use crate::eval::arithmetic;
+use crate::{BoundExpr, Decimal, Env, EvalError, Rounding, SqlType, Value};
+
+/// How an aggregate function combines values.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Fold {
+    Count,
+    CountDistinct,
+    Sum,
+    Min,
+    Max,
+    Average,
+    Variance,
+    Deviation,
+    Correlation,
+    Collect(Collect),
+}
+
+/// A bound call of an aggregate function. Its state is a [`Value`], which [`Value::encode`] can store.
+///
+/// A method that fails leaves the state as it was.
+#[derive(Clone, Debug)]
+pub struct Aggregate {
+    fold: Fold,
+    input: BoundExpr,
+    ty: SqlType,
+}
+
+/// The fields of a state that is a struct.
+fn fields(state: &Value) -> &[Value] {
+    if let Value::Struct(fields) = state { fields } else { &[] }
+}
+
+fn fields_mut(state: &mut Value) -> &mut [Value] {
+    if let Value::Struct(fields) = state { std::sync::Arc::make_mut(fields) } else { &mut [] }
+}
+
+impl Aggregate {
+    pub(crate) fn new(fold: Fold, input: BoundExpr, ty: SqlType) -> Self {
+        Self { fold, input, ty }
+    }
+
+    /// The type of its result.
+    pub fn ty(&self) -> &SqlType {
+        &self.ty
+    }
+
+    /// The places in the row that it reads, in order.
+    pub fn columns(&self) -> &[usize] {
+        self.input.columns()
+    }
+
+    /// The state of a group without rows.
+    pub fn init(&self) -> Value {
+        match (self.fold, &self.ty) {
+            (Fold::Sum, SqlType::Int) => Value::Int(0),
+            (Fold::Sum, SqlType::Double) => Value::Double(0.0),
+            (Fold::Sum, SqlType::Decimal { scale, .. }) => {
+                Decimal::from_i64(0).rescale(*scale, Rounding::Down).into()
+            }
+            (Fold::Count | Fold::Sum, _) => Value::BigInt(0),
+            (Fold::Min | Fold::Max, _) => Value::Null,
+            (Fold::CountDistinct, _) => Value::map([]),
+            (Fold::Average, _) => Value::structure([Value::Double(0.0), Value::BigInt(0)]),
+            (Fold::Variance | Fold::Deviation | Fold::Correlation, _) => Moments::default().to_state(),
+            (Fold::Collect(collect), _) => collect.init(),
+        }
+    }
+
+    /// Adds a row.
+    ///
+    /// # Errors
+    /// If an argument fails, a sum of decimals outgrows its type, or the state outgrows
+    /// [`MAX_VALUE_BYTES`](crate::MAX_VALUE_BYTES).
+    #[inline]
+    pub fn add(&self, state: &mut Value, row: &[Value], env: &Env) -> Result<(), EvalError> {
+        self.change(state, &*self.input.borrow(row, env)?, 1, env.offset)
+    }
+
+    /// Whether [`Aggregate::undo`] works. Only such functions can aggregate a table.
+    pub fn can_undo(&self) -> bool {
+        match self.fold {
+            Fold::Min | Fold::Max | Fold::CountDistinct => false,
+            Fold::Collect(collect) => matches!(collect, Collect::List | Collect::Histogram),
+            _ => true,
+        }
+    }
+
+    /// Takes out a row that was added.
+    ///
+    /// # Errors
+    /// As [`Aggregate::add`]; also unless [`Aggregate::can_undo`].
+    pub fn undo(&self, state: &mut Value, row: &[Value], env: &Env) -> Result<(), EvalError> {
+        if !self.can_undo() {
+            return Err(EvalError::new("This aggregate function cannot take a row out."));
+        }
+        self.change(state, &*self.input.borrow(row, env)?, -1, env.offset)
+    }
+
+    /// Adds the value if `weight` is 1, and takes it out if it is -1.
+    fn change(&self, state: &mut Value, value: &Value, weight: i64, offset: i64) -> Result<(), EvalError> {
+        match self.fold {
+            Fold::Collect(collect) if weight > 0 => collect.add(state, value, offset)?,
+            Fold::Collect(_) => collect::undo(state, value),
+            _ if value.is_null() => {}
+            Fold::Count => *state = Value::BigInt(state.as_i64().unwrap_or(0).wrapping_add(weight)),
+            Fold::CountDistinct => distinct::add(state, value),
+            Fold::Sum => *state = self.sum(state, value, weight)?,
+            Fold::Min if value < state => *state = value.clone(),
+            Fold::Max if state.is_null() || value > state => *state = value.clone(),
+            Fold::Min | Fold::Max => {}
+            Fold::Average => add_to_average(state, value.as_f64().unwrap_or(0.0) * weight as f64, weight),
+            Fold::Variance | Fold::Deviation | Fold::Correlation => {
+                let (x, y) = if let [x, y] = fields(value) { (x, y) } else { (value, value) };
+                if let Some((x, y)) = x.as_f64().zip(y.as_f64()) {
+                    *state = Moments::of(state).merged(Moments::single(x, y, weight)).to_state();
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn sum(&self, sum: &Value, value: &Value, weight: i64) -> Result<Value, EvalError> {
+        let op = if weight > 0 { Arithmetic::Add } else { Arithmetic::Subtract };
+        let integers = || arithmetic::integers(op, sum.as_i64().unwrap_or(0), value.as_i64().unwrap_or(0));
+        match (&self.ty, value) {
+            (_, Value::Null) => Ok(sum.clone()),
+            (_, Value::Array(all)) => {
+                all.iter().try_fold(sum.clone(), |sum, each| self.sum(&sum, each, weight))
+            }
+            (SqlType::Int, _) => Ok(Value::Int(integers()? as i32)),
+            (SqlType::BigInt, _) => integers().map(Value::BigInt),
+            (SqlType::Decimal { precision, scale }, _) => {
+                arithmetic::decimals(op, sum, value, *precision, *scale)
+            }
+            _ => arithmetic::dynamic(op, sum, value),
+        }
+    }
+
+    /// Adds the rows of another state, as when two sessions become one.
+    ///
+    /// # Errors
+    /// As [`Aggregate::add`].
+    pub fn merge(&self, state: &mut Value, later: &Value) -> Result<(), EvalError> {
+        match self.fold {
+            Fold::Count => *state = self.sum(state, later, 1)?,
+            Fold::Sum | Fold::Min | Fold::Max => self.change(state, later, 1, 0)?,
+            Fold::CountDistinct => distinct::merge(state, later),
+            Fold::Average => {
+                if let [Value::Double(sum), Value::BigInt(count)] = fields(later) {
+                    add_to_average(state, *sum, *count);
+                }
+            }
+            Fold::Variance | Fold::Deviation | Fold::Correlation => {
+                *state = Moments::of(state).merged(Moments::of(later)).to_state();
+            }
+            Fold::Collect(collect) => *state = collect.merged(state, later)?,
+        }
+        Ok(())
+    }
+
+    /// The value of the function.
+    pub fn result(&self, state: &Value) -> Value {
+        match self.fold {
+            Fold::Count | Fold::Sum | Fold::Min | Fold::Max => state.clone(),
+            Fold::CountDistinct => distinct::count(state).into(),
+            Fold::Average => match fields(state) {
+                [Value::Double(sum), Value::BigInt(count @ 1..)] => (sum / *count as f64).into(),
+                _ => 0.0.into(),
+            },
+            Fold::Variance => Moments::of(state).variance().into(),
+            Fold::Deviation => Moments::of(state).variance().sqrt().into(),
+            Fold::Correlation => Moments::of(state).correlation().into(),
+            Fold::Collect(collect) => collect.result(state),
+        }
+    }
+}
+
+fn add_to_average(state: &mut Value, amount: f64, rows: i64) {
+    if let [Value::Double(sum), Value::BigInt(count)] = fields_mut(state) {
+        *sum += amount;
+        *count = count.wrapping_add(rows);
+    }
+}

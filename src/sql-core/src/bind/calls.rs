@@ -1,0 +1,267 @@
+//! Binds the calls of functions.
+
+use super::signature::choose;
+use super::{Binder, Result, Typed, common_type};
+use crate::aggregate::Fold;
+use crate::ast::{Expr, ExprKind};
+use crate::eval::{Args, Invocation, Node, Outcome, kernel};
+use crate::function::Body;
+use crate::{EvalError, FunctionInfo, FunctionKind, Position, SqlError, SqlType, Value, function, functions};
+
+fn calls_of(kind: FunctionKind, expr: &Expr) -> Vec<&Expr> {
+    expr.find(&|part| matches!(&part.kind, ExprKind::Call { name, .. } if function(name).is_some_and(|f| f.kind == kind)))
+}
+
+/// The outermost calls of aggregate functions, from left to right.
+pub fn aggregate_calls(expr: &Expr) -> Vec<&Expr> {
+    calls_of(FunctionKind::Aggregate, expr)
+}
+
+/// The outermost calls of table functions, from left to right.
+pub fn table_calls(expr: &Expr) -> Vec<&Expr> {
+    calls_of(FunctionKind::Table, expr)
+}
+
+/// A call whose arguments fit a signature, for a function that has more to resolve.
+pub(crate) struct Call {
+    pub arguments: Vec<Typed>,
+    /// The type by the signature; the function may replace it.
+    pub result: SqlType,
+    pub at: Position,
+}
+
+impl Call {
+    pub fn ty(&self, index: usize) -> &SqlType {
+        self.arguments.get(index).map_or(&SqlType::Null, |argument| &argument.ty)
+    }
+
+    /// Removes the last argument, which must be a constant.
+    pub fn take_constant(&mut self) -> Result<Value> {
+        let last = self.arguments.pop();
+        let value = last.as_ref().and_then(Typed::constant).filter(|value| !value.is_null()).cloned();
+        value.ok_or_else(|| {
+            SqlError::new(last.map_or(self.at, |last| last.at), "This argument must be a literal.")
+        })
+    }
+}
+
+type Compile<T> = dyn Fn(&str) -> std::result::Result<T, EvalError> + Send + Sync;
+
+/// What a string argument compiles to: a pattern, a path or a zone.
+pub(crate) enum Prepared<T> {
+    Once(T),
+    /// For an argument, by its index, that is not a constant.
+    EachRow(usize, Box<Compile<T>>),
+}
+
+impl<T> Prepared<T> {
+    pub fn new(
+        arguments: &[Typed],
+        index: usize,
+        compile: impl Fn(&str) -> std::result::Result<T, EvalError> + Send + Sync + 'static,
+    ) -> Result<Self> {
+        match arguments.get(index).and_then(|argument| Some((argument.constant()?.as_str()?, argument.at))) {
+            Some((text, at)) => compile(text).map(Self::Once).map_err(|error| SqlError::new(at, error.0)),
+            None => Ok(Self::EachRow(index, Box::new(compile))),
+        }
+    }
+
+    pub fn with(&self, args: &Args<'_>, body: impl FnOnce(&T) -> Outcome) -> Outcome {
+        match self {
+            Self::Once(compiled) => body(compiled),
+            Self::EachRow(index, compile) => body(&compile(args.text(*index))?),
+        }
+    }
+}
+
+/// The names of other databases, with the function here.
+const FOREIGN: [(&str, &str); 7] = [
+    ("UPPER", "UCASE"),
+    ("LOWER", "LCASE"),
+    ("LENGTH", "LEN"),
+    ("SUBSTR", "SUBSTRING"),
+    ("NOW", "UNIX_TIMESTAMP"),
+    ("UNNEST", "EXPLODE"),
+    ("ARRAY_AGG", "COLLECT_LIST"),
+];
+
+/// The function of a call, which must be of this kind, and the arguments.
+fn resolve(call: &Expr, kind: FunctionKind) -> Result<(&'static FunctionInfo, &[Expr])> {
+    let ExprKind::Call { name, arguments } = &call.kind else {
+        return Err(SqlError::new(call.at, "This is not a call of a function."));
+    };
+    let Some(info) = function(name) else {
+        let error = SqlError::new(call.at, format!("Unknown function {name}."));
+        return Err(match FOREIGN.iter().find(|(theirs, _)| theirs == name) {
+            Some((_, ours)) => SqlError { suggestion: Some((*ours).to_owned()), ..error },
+            None => error.suggest(name, functions().map(|info| info.name)),
+        });
+    };
+    let message = match info.kind {
+        own if own == kind => return Ok((info, arguments)),
+        FunctionKind::Scalar => format!("The scalar function {name} cannot be used here."),
+        FunctionKind::Table => {
+            format!("The table function {name} can only be selected, and not inside another.")
+        }
+        FunctionKind::Aggregate => {
+            format!("The aggregate function {name} needs GROUP BY, and cannot be in WHERE or inside another.")
+        }
+    };
+    Err(SqlError::new(call.at, message))
+}
+
+fn mismatch(info: &FunctionInfo, given: &str, at: Position) -> SqlError {
+    let expected = info.variants().into_iter().map(|(parameters, _)| format!("({})", parameters.join(", ")));
+    SqlError {
+        expected: expected.collect(),
+        ..SqlError::new(at, format!("{} does not take {given}.", info.name))
+    }
+}
+
+impl Binder<'_> {
+    fn arguments(&mut self, info: &FunctionInfo, exprs: &[Expr], at: Position) -> Result<Call> {
+        let bound = self.all(exprs)?;
+        let types = Vec::from_iter(bound.iter().map(|argument| &argument.ty));
+        let Some(found) = choose(info.signatures, &types) else {
+            let types = Vec::from_iter(types.iter().take(20).map(|ty| ty.to_plain_string()));
+            return Err(mismatch(info, &format!("({})", types.join(", ")), at));
+        };
+        let mut arguments = Vec::new();
+        for ((argument, expr), (pattern, ty)) in bound.into_iter().zip(exprs).zip(found.parameters) {
+            // As in ksqlDB, a call that fails is NULL for the call around it.
+            let argument =
+                if matches!(expr.kind, ExprKind::Call { .. }) { argument.or_null() } else { argument };
+            let argument = if pattern == "N" { self.number(argument) } else { argument };
+            arguments.push(self.coerce(argument, &ty)?);
+        }
+        Ok(Call { arguments, result: found.result, at })
+    }
+
+    /// Binds a scalar or table function. The node of a table function gives its values as an array.
+    pub(super) fn call(&mut self, expr: &Expr, kind: FunctionKind) -> Result<Typed> {
+        let (info, exprs) = resolve(expr, kind)?;
+        if let Body::Lambda(invocation) = info.body {
+            return self.invocation(info, invocation, exprs, expr.at);
+        }
+        let mut call = self.arguments(info, exprs, expr.at)?;
+        let (kernel, is_strict) = match info.body {
+            Body::Strict(body) | Body::Table(body) => (kernel(body), true),
+            Body::Nullable(body) => (kernel(body), false),
+            Body::Prepare(prepare) => (prepare(&mut call)?, true),
+            Body::PrepareNullable(prepare) => (prepare(&mut call)?, false),
+            Body::Volatile(body) => {
+                let arguments = call.arguments.into_iter().map(|argument| argument.node).collect();
+                return Ok(Typed::new(
+                    Node::Call { kernel: kernel(body), arguments, is_strict: true },
+                    call.result,
+                    call.at,
+                ));
+            }
+            Body::Lambda(_) | Body::Aggregate(_) => return Err(mismatch(info, "these arguments", call.at)),
+        };
+        Ok(self.apply(kernel, call.arguments, is_strict, call.result, call.at))
+    }
+
+    /// How an aggregate folds, its input, and the type of its result. Several arguments form one struct.
+    pub(super) fn aggregate(&mut self, expr: &Expr) -> Result<(Fold, Typed, SqlType)> {
+        let (info, exprs) = resolve(expr, FunctionKind::Aggregate)?;
+        let Body::Aggregate(prepare) = info.body else {
+            return Err(mismatch(info, "these arguments", expr.at));
+        };
+        let mut call = self.arguments(info, exprs, expr.at)?;
+        let fold = prepare(&mut call)?;
+        let input = match call.arguments.len() {
+            0 => Typed::literal(true.into(), call.at),
+            1 => call.arguments.remove(0),
+            _ => self.tuple(call.arguments, SqlType::Null, call.at),
+        };
+        Ok((fold, input, call.result))
+    }
+
+    fn lambda(&mut self, lambda: &Expr, types: &[&SqlType]) -> Result<Typed> {
+        let (parameters, body) = match &lambda.kind {
+            ExprKind::Lambda { parameters, body } if parameters.len() == types.len() => (parameters, body),
+            _ => {
+                let example = ["x", "(k, v)", "(s, k, v)"][types.len() - 1];
+                let message = format!("Expected a lambda with as many parameters as in {example} => ....");
+                return Err(SqlError::new(lambda.at, message));
+            }
+        };
+        let outer = self.locals.len();
+        self.locals.extend(parameters.iter().cloned().zip(types.iter().map(|ty| (*ty).clone())));
+        let body = self.bind(body);
+        self.locals.truncate(outer);
+        body
+    }
+
+    fn invocation(
+        &mut self,
+        info: &FunctionInfo,
+        which: Invocation,
+        exprs: &[Expr],
+        at: Position,
+    ) -> Result<Typed> {
+        let wrong = || mismatch(info, "these arguments", at);
+        let [collection, rest @ .., last] = exprs else { return Err(wrong()) };
+        let mut collection = self.bind(collection)?.or_null();
+        if collection.ty == SqlType::Any {
+            let single = if which == Invocation::Reduce { 2 } else { 1 };
+            let is_map =
+                matches!(&last.kind, ExprKind::Lambda { parameters, .. } if parameters.len() > single);
+            let ty = if is_map {
+                SqlType::map(SqlType::String, SqlType::Any)
+            } else {
+                SqlType::array(SqlType::Any)
+            };
+            collection = self.coerce(collection, &ty)?;
+        }
+        let own = collection.ty.clone();
+        let types: Vec<&SqlType> = match &own {
+            SqlType::Array(element) => vec![element],
+            SqlType::Map(key, value) => vec![key, value],
+            _ => return Err(wrong()),
+        };
+        let (parts, ty) = match (which, rest, types.len()) {
+            (Invocation::Filter, [], _) => {
+                let body = self.lambda(last, &types)?;
+                (vec![self.check(body, &SqlType::Boolean)?], own.clone())
+            }
+            (Invocation::Transform, [], 1) => self.lambda(last, &types).map(|body| {
+                let ty = SqlType::array(body.ty.clone());
+                (vec![body], ty)
+            })?,
+            (Invocation::Transform, [first], 2) => {
+                let (key, value) = (self.lambda(first, &types)?, self.lambda(last, &types)?);
+                let ty = SqlType::map(key.ty.clone(), value.ty.clone());
+                (vec![key, value], ty)
+            }
+            (Invocation::Reduce, [first], _) => self.reduction(first, last, &types)?,
+            _ => return Err(wrong()),
+        };
+        let parts = std::iter::once(collection).chain(parts).map(|part| part.node).collect();
+        Ok(Typed::new(Node::Invoke(which, parts), ty, at))
+    }
+
+    /// The first state and the body of `REDUCE`, and the type of the state.
+    fn reduction(
+        &mut self,
+        first: &Expr,
+        lambda: &Expr,
+        types: &[&SqlType],
+    ) -> Result<(Vec<Typed>, SqlType)> {
+        let mut first = self.bind(first)?;
+        if types.contains(&&SqlType::Any) {
+            first = self.coerce(first, &SqlType::Any)?;
+        }
+        let ty = first.ty.clone();
+        let body = self.lambda(lambda, &[&[&ty], types].concat())?;
+        // A sum of decimals has one more digit than its state; each value must still fit.
+        let is_decimal = |ty: &SqlType| matches!(ty, SqlType::Decimal { .. });
+        if !(is_decimal(&ty) && is_decimal(&body.ty)) && common_type(&ty, &body.ty).as_ref() != Some(&ty) {
+            let message =
+                format!("The lambda gives {:#}, but the first state is {ty:#}; add a CAST.", body.ty);
+            return Err(SqlError::new(first.at, message));
+        }
+        Ok((vec![first, self.coerce(body, &ty)?], ty))
+    }
+}

@@ -1,0 +1,283 @@
+//! Checks expressions against the columns of a row and turns them into nodes that evaluate without look-ups.
+
+mod calls;
+mod coerce;
+mod collections;
+mod names;
+mod operators;
+mod scope;
+mod signature;
+
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+
+pub(crate) use calls::{Call, Prepared};
+pub use calls::{aggregate_calls, table_calls};
+pub use coerce::common_type;
+use coerce::common_with_literal;
+pub use names::ColumnNames;
+pub use scope::{BoundExpr, Column, Scope, TableFunction, constant};
+pub(crate) use signature::split_signature;
+
+use crate::ast::{Comparison, Expr, ExprKind};
+use crate::eval::cast::{can_cast, convert};
+use crate::eval::{Frame, Kernel, Node, kernel};
+use crate::{Env, FunctionKind, Position, SqlError, SqlType, Value};
+
+type Result<T> = std::result::Result<T, SqlError>;
+
+/// The BIGINT columns that hold milliseconds since 1970, and compare with strings and timestamps as times.
+const TIME_COLUMNS: [&str; 3] = ["ROWTIME", "WINDOWSTART", "WINDOWEND"];
+
+/// How many bytes of constants one expression may compute ahead; the rest is computed for each row.
+const MAX_FOLDED_BYTES: usize = 4 << 20;
+
+/// A bound part of an expression.
+#[derive(Clone)]
+pub(crate) struct Typed {
+    node: Node,
+    ty: SqlType,
+    at: Position,
+    /// Whether it is one of the [`TIME_COLUMNS`].
+    is_millis: bool,
+}
+
+impl Typed {
+    fn new(node: Node, ty: SqlType, at: Position) -> Self {
+        Self { node, ty, at, is_millis: false }
+    }
+
+    fn literal(value: Value, at: Position) -> Self {
+        let ty = value.own_type();
+        Self::new(Node::Constant(value), ty, at)
+    }
+
+    fn constant(&self) -> Option<&Value> {
+        if let Node::Constant(value) = &self.node { Some(value) } else { None }
+    }
+
+    /// NULL where it would fail.
+    fn or_null(self) -> Self {
+        match self.node {
+            Node::Constant(_) | Node::Column(_) | Node::Local(_) | Node::OrNull(_) => self,
+            node => Self { node: Node::OrNull(node.into()), ..self },
+        }
+    }
+}
+
+struct Binder<'a> {
+    scope: &'a Scope,
+    /// The name and type of each [`Node::Local`].
+    locals: Vec<(String, SqlType)>,
+    columns: BTreeSet<usize>,
+    folded_bytes: usize,
+}
+
+impl<'a> Binder<'a> {
+    fn new(scope: &'a Scope) -> Self {
+        Self { scope, locals: Vec::new(), columns: BTreeSet::new(), folded_bytes: 0 }
+    }
+
+    fn finish(self, typed: Typed) -> BoundExpr {
+        BoundExpr { node: typed.node.into(), ty: typed.ty, columns: self.columns.into_iter().collect() }
+    }
+
+    fn bind(&mut self, expr: &Expr) -> Result<Typed> {
+        if let Some((index, ty)) = self.scope.lookup(expr)? {
+            self.columns.insert(index);
+            let is_millis = *ty == SqlType::BigInt
+                && matches!(&expr.kind, ExprKind::Column { name, .. } if TIME_COLUMNS.contains(&name.text.as_str()));
+            return Ok(Typed { is_millis, ..Typed::new(Node::Column(index), ty.clone(), expr.at) });
+        }
+        let typed = self.compound(expr)?;
+        match typed.ty.weight() {
+            Some(_) => Ok(typed),
+            None => Err(SqlError::new(expr.at, "The type of this expression is too large or too deep.")),
+        }
+    }
+
+    fn compound(&mut self, expr: &Expr) -> Result<Typed> {
+        let at = expr.at;
+        match &expr.kind {
+            ExprKind::Literal(value) => Ok(Typed::literal(value.clone(), at)),
+            ExprKind::Parameter(name)
+            | ExprKind::Column { name: crate::ast::Name { text: name, .. }, .. } => self.local(name, at),
+            ExprKind::Negate(operand) => self.negate(operand, at),
+            ExprKind::Arithmetic { op, left, right } => self.arithmetic(*op, left, right, at),
+            ExprKind::Compare { op, left, right } => self.comparison(*op, left, right, at),
+            ExprKind::And(parts) => self.logic(false, parts, at),
+            ExprKind::Or(parts) => self.logic(true, parts, at),
+            ExprKind::Not(operand) => {
+                self.condition(operand).map(|it| boolean(Node::Not(it.node.into()), at))
+            }
+            ExprKind::IsNull(operand) => {
+                self.bind(operand).map(|it| boolean(Node::IsNull(it.node.into()), at))
+            }
+            ExprKind::Between { value, low, high } => self.between(value, low, high, at),
+            ExprKind::In { value, list } => self.in_list(value, list, at),
+            ExprKind::Like { value, pattern, escape } => self.like(value, pattern, *escape, at),
+            ExprKind::Case { operand, branches, otherwise } => {
+                self.case(operand.as_deref(), branches, otherwise.as_deref(), at)
+            }
+            ExprKind::Cast { value, ty } => self.cast(value, ty, at),
+            ExprKind::Subscript { base, index } => self.subscript(base, index, at),
+            ExprKind::Field { base, field } => self.field(base, field, at),
+            ExprKind::Array(elements) => self.array(elements, at),
+            ExprKind::Map(entries) => self.map(entries, at),
+            ExprKind::Struct(fields) => self.structure(fields, at),
+            ExprKind::Call { .. } => self.call(expr, FunctionKind::Scalar),
+            ExprKind::AtTimeZone { value, zone } => self.at_time_zone(value, zone, at),
+            ExprKind::Unit(unit) => Ok(Typed::literal(unit.millis().into(), at)),
+            ExprKind::Lambda { .. } => {
+                Err(SqlError::new(at, "Only FILTER, REDUCE and TRANSFORM take a lambda."))
+            }
+            ExprKind::Interval { .. } => {
+                Err(SqlError::new(at, "An interval must be added to or subtracted from a time."))
+            }
+        }
+    }
+
+    fn all<'e>(&mut self, exprs: impl IntoIterator<Item = &'e Expr>) -> Result<Vec<Typed>> {
+        exprs.into_iter().map(|expr| self.bind(expr)).collect()
+    }
+
+    fn local(&self, name: &str, at: Position) -> Result<Typed> {
+        let index = self.locals.iter().rposition(|(local, _)| local == name);
+        let index =
+            index.ok_or_else(|| SqlError::new(at, format!("The parameter {name} cannot be used here.")))?;
+        Ok(Typed::new(Node::Local(index), self.locals[index].1.clone(), at))
+    }
+
+    /// Binds an operand that must have the type `ty`, or one that widens to it.
+    fn expect(&mut self, expr: &Expr, ty: &SqlType) -> Result<Typed> {
+        let typed = self.bind(expr)?;
+        self.check(typed, ty)
+    }
+
+    fn check(&mut self, typed: Typed, ty: &SqlType) -> Result<Typed> {
+        if typed.ty != SqlType::Any && common_type(ty, &typed.ty).as_ref() != Some(ty) {
+            return Err(SqlError::new(typed.at, format!("Expected {ty:#}, but this is {:#}.", typed.ty)));
+        }
+        self.coerce(typed, ty)
+    }
+
+    fn condition(&mut self, expr: &Expr) -> Result<Typed> {
+        self.expect(expr, &SqlType::Boolean)
+    }
+
+    fn logic(&mut self, deciding: bool, parts: &[Expr], at: Position) -> Result<Typed> {
+        let parts = parts.iter().map(|part| Ok(self.condition(part)?.node)).collect::<Result<_>>()?;
+        Ok(boolean(Node::Logic { deciding, parts }, at))
+    }
+
+    /// A call without effects; it is computed at once if its arguments are constants.
+    fn apply(
+        &mut self,
+        kernel: Kernel,
+        arguments: Vec<Typed>,
+        is_strict: bool,
+        ty: SqlType,
+        at: Position,
+    ) -> Typed {
+        let is_constant = arguments.iter().all(|argument| argument.constant().is_some());
+        let node = Node::Call {
+            kernel,
+            arguments: arguments.into_iter().map(|each| each.node).collect(),
+            is_strict,
+        };
+        if is_constant && self.folded_bytes < MAX_FOLDED_BYTES {
+            let value = node.eval(&[], &mut Frame::new(&Env::new(0, 0))).map(Cow::into_owned);
+            self.folded_bytes += value.as_ref().map_or(MAX_FOLDED_BYTES / 16, Value::size);
+            if let (Ok(value), true) = (value, self.folded_bytes < MAX_FOLDED_BYTES) {
+                return Typed::new(Node::Constant(value), ty, at);
+            }
+        }
+        Typed::new(node, ty, at)
+    }
+
+    fn conversion(&mut self, value: Typed, to: &SqlType, is_exact: bool, at: Position) -> Typed {
+        if value.ty == *to || value.ty == SqlType::Null {
+            return Typed { ty: to.clone(), ..value };
+        }
+        let types = (value.ty.clone(), to.clone());
+        let kernel = kernel(move |args| convert(args.get(0), &types.0, &types.1, is_exact));
+        self.apply(kernel, vec![value], true, to.clone(), at).or_null()
+    }
+
+    /// A conversion that the statement implies. A constant that does not convert is a mistake in the statement.
+    fn coerce(&mut self, value: Typed, to: &SqlType) -> Result<Typed> {
+        let at = value.at;
+        let Some(constant) = value.constant() else { return Ok(self.conversion(value, to, true, at)) };
+        let converted = convert(constant, &value.ty, to, true).map_err(|error| SqlError::new(at, error.0))?;
+        Ok(Typed::new(Node::Constant(converted), to.clone(), at))
+    }
+
+    fn cast(&mut self, value: &Expr, to: &SqlType, at: Position) -> Result<Typed> {
+        let value = self.bind(value)?;
+        if !can_cast(&value.ty, to) {
+            return Err(SqlError::new(at, format!("Cannot cast {:#} to {to:#}.", value.ty)));
+        }
+        Ok(self.conversion(value, to, false, at))
+    }
+
+    /// Gives all items one type. With `reads_literals`, a constant is read as the type of the items before it.
+    fn unify(&mut self, items: Vec<Typed>, reads_literals: bool) -> Result<(Vec<Typed>, SqlType)> {
+        let ty = items.iter().try_fold(SqlType::Null, |ty, item| {
+            common_with_literal(&ty, &item.ty, item.constant().filter(|_| reads_literals)).ok_or_else(|| {
+                SqlError::new(
+                    item.at,
+                    format!("This {:#} does not fit the {ty:#} before it; add a CAST.", item.ty),
+                )
+            })
+        })?;
+        Ok((items.into_iter().map(|item| self.coerce(item, &ty)).collect::<Result<_>>()?, ty))
+    }
+
+    /// Binds a body that uses a value several times, and evaluates that value once.
+    fn sharing(
+        &mut self,
+        value: Typed,
+        body: impl FnOnce(&mut Self, &Typed) -> Result<Typed>,
+    ) -> Result<Typed> {
+        if matches!(value.node, Node::Column(_) | Node::Local(_) | Node::Constant(_)) {
+            return body(self, &value);
+        }
+        let local = Typed::new(Node::Local(self.locals.len()), value.ty.clone(), value.at);
+        self.locals.push((String::new(), value.ty));
+        let body = body(self, &local)?;
+        self.locals.pop();
+        Ok(Typed { node: Node::Let([value.node, body.node].into()), ..body })
+    }
+
+    fn case(
+        &mut self,
+        operand: Option<&Expr>,
+        branches: &[(Expr, Expr)],
+        otherwise: Option<&Expr>,
+        at: Position,
+    ) -> Result<Typed> {
+        let body = |binder: &mut Self, operand: Option<&Typed>| {
+            let mut conditions = Vec::new();
+            for (when, _) in branches {
+                conditions.push(match operand {
+                    Some(operand) => binder.compare_with(Comparison::Equal, operand, when)?,
+                    None => binder.condition(when)?.node,
+                });
+            }
+            let results = binder.all(branches.iter().map(|(_, then)| then).chain(otherwise))?;
+            let (results, ty) = binder.unify(results, false)?;
+            let mut results = results.into_iter().map(|result| result.node);
+            let branches = conditions.into_iter().zip(results.by_ref()).collect();
+            let otherwise = results.next().unwrap_or(Node::Constant(Value::Null)).into();
+            Ok(Typed::new(Node::Case { branches, otherwise }, ty, at))
+        };
+        match operand.map(|operand| self.bind(operand)).transpose()? {
+            Some(operand) => self.sharing(operand, |binder, operand| body(binder, Some(operand))),
+            None => body(self, None),
+        }
+    }
+}
+
+fn boolean(node: Node, at: Position) -> Typed {
+    Typed::new(node, SqlType::Boolean, at)
+}

@@ -1,0 +1,57 @@
+//! The names that ksqlDB gives to selected expressions without an alias.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::ast::{Expr, ExprKind};
+
+const GENERATED: &str = "KSQL_COL";
+
+/// Makes the names for one query. They differ from the columns of its sources.
+#[derive(Clone, Debug)]
+pub struct ColumnNames {
+    /// For each stem, the numbers that the sources use, and the next one to try.
+    stems: BTreeMap<String, (BTreeSet<u64>, u64)>,
+}
+
+/// `A_2` has the stem `A` and the number 2; `A` has the number 0.
+fn stem_and_number(name: &str) -> (&str, u64) {
+    let numbered = name.rsplit_once('_').filter(|(_, number)| !number.starts_with('+'));
+    numbered.and_then(|(stem, number)| Some((stem, number.parse().ok()?))).unwrap_or((name, 0))
+}
+
+impl ColumnNames {
+    /// Takes the names of the columns of all sources.
+    pub fn new<'a>(sources: impl IntoIterator<Item = &'a str>) -> Self {
+        let mut stems = BTreeMap::<_, (BTreeSet<_>, _)>::new();
+        for (stem, number) in sources.into_iter().map(stem_and_number) {
+            stems.entry(stem.to_owned()).or_default().0.insert(number);
+        }
+        Self { stems }
+    }
+
+    /// A column keeps its name, `a->b` becomes `B` or `B_1`, and anything else `KSQL_COL_0` and so on.
+    pub fn name_for(&mut self, expr: &Expr) -> String {
+        match &expr.kind {
+            ExprKind::Column { name, .. } => name.text.clone(),
+            ExprKind::Field { field, .. } => self.next(stem_and_number(&field.text).0),
+            _ => self.next_generated(),
+        }
+    }
+
+    /// The next `KSQL_COL_n`.
+    pub fn next_generated(&mut self) -> String {
+        self.next(GENERATED)
+    }
+
+    /// The name of a join's key that is no column of a source: `ROWKEY`, or `ROWKEY_1` and so on.
+    pub fn join_key(&mut self) -> String {
+        self.next("ROWKEY")
+    }
+
+    fn next(&mut self, stem: &str) -> String {
+        let (used, next) = self.stems.entry(stem.to_owned()).or_default();
+        let number = (*next..).find(|number| !used.contains(number)).unwrap_or(0);
+        *next = number + 1;
+        if number == 0 && stem != GENERATED { stem.to_owned() } else { format!("{stem}_{number}") }
+    }
+}

@@ -1,0 +1,370 @@
+//! The columns that an expression may name, and what binding returns.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+use super::coerce::is_assignable;
+use super::{Binder, Typed};
+use crate::ast::{Expr, ExprKind, Name, quote_if_needed};
+use crate::eval::{Frame, Node};
+use crate::{Aggregate, Env, EvalError, FunctionKind, SqlError, SqlType, Value};
+
+/// A column of a row.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Column {
+    /// The name or alias of its source.
+    pub qualifier: Option<String>,
+    /// Its exact name.
+    pub name: String,
+    /// Its type.
+    pub ty: SqlType,
+    /// Whether `*` leaves it out, like `ROWTIME`.
+    pub pseudo: bool,
+}
+
+impl Column {
+    /// A column without a qualifier.
+    pub fn new(name: impl Into<String>, ty: SqlType) -> Self {
+        Self { qualifier: None, name: name.into(), ty, pseudo: false }
+    }
+
+    /// The same column in a source.
+    #[must_use]
+    pub fn of(self, qualifier: impl Into<String>) -> Self {
+        Self { qualifier: Some(qualifier.into()), ..self }
+    }
+
+    /// The same as a pseudo column.
+    #[must_use]
+    pub fn pseudo(self) -> Self {
+        Self { pseudo: true, ..self }
+    }
+}
+
+/// What a row holds: its columns, and the values of expressions that an earlier step has computed.
+#[derive(Clone, Debug, Default)]
+pub struct Scope {
+    columns: Vec<Column>,
+    /// The indexes of the columns by their names in upper case.
+    by_name: BTreeMap<String, Vec<usize>>,
+    aliases: BTreeMap<String, usize>,
+    ignores_case: bool,
+    /// Qualified expressions, whose values follow the columns in the row.
+    computed: Vec<(Expr, SqlType)>,
+    /// Whether the row has only the computed values.
+    is_grouped: bool,
+}
+
+impl Scope {
+    /// For rows with one value for each of these columns.
+    pub fn new(columns: Vec<Column>) -> Self {
+        let mut by_name = BTreeMap::<_, Vec<_>>::new();
+        for (index, column) in columns.iter().enumerate() {
+            by_name.entry(column.name.to_ascii_uppercase()).or_default().push(index);
+        }
+        Self { columns, by_name, ..Self::default() }
+    }
+
+    /// Lets names without quotes match columns and fields in any case. The case as written wins.
+    #[must_use]
+    pub fn ignoring_case(self) -> Self {
+        Self { ignores_case: true, ..self }
+    }
+
+    /// Lets `name` without a qualifier mean the column at `index`, if there is one.
+    #[must_use]
+    pub fn with_alias(mut self, name: impl Into<String>, index: usize) -> Self {
+        if index < self.columns.len() {
+            self.aliases.insert(name.into(), index);
+        }
+        self
+    }
+
+    /// For rows that hold only the values of these expressions: the keys and aggregates of a group.
+    #[must_use]
+    pub fn grouped(&self, values: Vec<(Expr, SqlType)>) -> Self {
+        Self { computed: Vec::new(), is_grouped: true, ..self.clone() }.extended(values)
+    }
+
+    /// For rows that hold the values of these expressions after their present values.
+    #[must_use]
+    pub fn extended(&self, values: Vec<(Expr, SqlType)>) -> Self {
+        let mut scope = self.clone();
+        scope.computed.extend(values.into_iter().map(|(expr, ty)| (self.qualify(&expr), ty)));
+        scope
+    }
+
+    /// The columns that it was made with.
+    pub fn columns(&self) -> &[Column] {
+        &self.columns
+    }
+
+    /// The items that have this name.
+    pub(super) fn named<T: Copy>(&self, name: &Name, items: &[(T, &str)]) -> Vec<T> {
+        let tests: [&dyn Fn(&str) -> bool; 3] =
+            [&|each| self.ignores_case && each == name.written, &|each| each == name.text, &|each| {
+                self.ignores_case && !name.quoted && each.eq_ignore_ascii_case(&name.text)
+            }];
+        let found =
+            tests.map(|test| Vec::from_iter(items.iter().filter(|each| test(each.1)).map(|each| each.0)));
+        found.into_iter().find(|found| !found.is_empty()).unwrap_or_default()
+    }
+
+    fn candidates(&self, qualifier: Option<&Name>, name: &Name) -> Vec<usize> {
+        if let Some(index) = self.aliases.get(&name.text).filter(|_| qualifier.is_none()) {
+            return vec![*index];
+        }
+        let indexes = self.by_name.get(&name.text.to_ascii_uppercase()).into_iter().flatten();
+        let columns = indexes.map(|index| (*index, &self.columns[*index]));
+        let columns =
+            columns.filter(|(_, column)| qualifier.is_none_or(|qualifier| self.is_of(column, qualifier)));
+        self.named(name, &Vec::from_iter(columns.map(|(index, column)| (index, column.name.as_str()))))
+    }
+
+    fn is_of(&self, column: &Column, qualifier: &Name) -> bool {
+        column.qualifier.as_deref().is_some_and(|own| !self.named(qualifier, &[((), own)]).is_empty())
+    }
+
+    /// The index of a column.
+    ///
+    /// # Errors
+    /// If no column or several columns have the name.
+    pub fn resolve(&self, qualifier: Option<&Name>, name: &Name) -> Result<usize, SqlError> {
+        match (self.candidates(qualifier, name).as_slice(), qualifier) {
+            ([index], _) => Ok(*index),
+            ([], Some(qualifier)) if !self.columns.iter().any(|column| self.is_of(column, qualifier)) => {
+                let sources = self.columns.iter().filter_map(|column| column.qualifier.as_deref());
+                let mut error = unknown("source", qualifier, sources);
+                if !self.candidates(None, qualifier).is_empty() {
+                    error.suggestion = Some(format!("{qualifier}->{name}"));
+                }
+                Err(error)
+            }
+            ([], _) => {
+                let columns =
+                    self.columns.iter().filter(|each| qualifier.is_none_or(|name| self.is_of(each, name)));
+                Err(unknown("column", name, columns.map(|column| column.name.as_str())))
+            }
+            (several, _) => {
+                let names = several.iter().map(|index| &self.columns[*index]);
+                let names =
+                    names.map(|column| Expr::column(column.qualifier.as_deref(), &column.name).to_string());
+                let error = SqlError::new(name.at, format!("The column {name} is ambiguous."));
+                Err(SqlError { expected: names.collect(), ..error })
+            }
+        }
+    }
+
+    /// Gives every reference to a column one spelling. Unknown columns stay, to fail when they are bound.
+    fn qualify(&self, expr: &Expr) -> Expr {
+        let mut qualified = expr.clone();
+        let mut pending = vec![&mut qualified];
+        while let Some(expr) = pending.pop() {
+            if let ExprKind::Column { qualifier, name } = &mut expr.kind
+                && let [index] = self.candidates(qualifier.as_ref(), name)[..]
+            {
+                let column = &self.columns[index];
+                *qualifier = column.qualifier.as_deref().map(Name::exact);
+                *name = Name { at: name.at, ..Name::exact(&column.name) };
+            }
+            pending.extend(expr.children_mut());
+        }
+        qualified
+    }
+
+    /// Whether two expressions are the same but for how they name their columns.
+    pub fn same(&self, left: &Expr, right: &Expr) -> bool {
+        self.qualify(left) == self.qualify(right)
+    }
+
+    /// The place in the row and the type of a qualified expression, if the row holds its value.
+    pub(super) fn lookup(&self, expr: &Expr) -> Result<Option<(usize, &SqlType)>, SqlError> {
+        let first = if self.is_grouped { 0 } else { self.columns.len() };
+        match (&expr.kind, self.computed.iter().position(|(computed, _)| computed == expr)) {
+            (ExprKind::Literal(_), _) => Ok(None),
+            (_, Some(index)) => Ok(Some((first + index, &self.computed[index].1))),
+            (ExprKind::Column { qualifier, name }, None) => {
+                let index = self.resolve(qualifier.as_ref(), name)?;
+                if self.is_grouped {
+                    let message =
+                        format!("The column {name} must be in GROUP BY or inside an aggregate function.");
+                    return Err(SqlError::new(expr.at, message));
+                }
+                Ok(Some((index, &self.columns[index].ty)))
+            }
+            _ => Ok(None),
+        }
+    }
+
+    /// Checks an expression and prepares its evaluation.
+    ///
+    /// # Errors
+    /// An unknown name, types that do not fit, or a pattern that is not valid.
+    pub fn bind(&self, expr: &Expr) -> Result<BoundExpr, SqlError> {
+        let bound = self.bind_with(expr, Binder::bind)?;
+        if bound.ty != SqlType::Null && bound.ty.contains(&|ty| *ty == SqlType::Null) {
+            let message = format!("The type {:#} is incomplete: add a value or a CAST.", bound.ty);
+            return Err(SqlError::new(expr.at, message));
+        }
+        Ok(bound)
+    }
+
+    /// Binds the condition of `WHERE` or `HAVING`.
+    ///
+    /// # Errors
+    /// As [`Scope::bind`]; also if it is not a BOOLEAN.
+    pub fn bind_condition(&self, expr: &Expr) -> Result<BoundExpr, SqlError> {
+        self.bind_with(expr, Binder::condition)
+    }
+
+    /// Binds an expression and widens it to `ty`; strings are read as times and bytes.
+    ///
+    /// # Errors
+    /// As [`Scope::bind`]; also if it would need a `CAST`.
+    pub fn bind_as(&self, expr: &Expr, ty: &SqlType) -> Result<BoundExpr, SqlError> {
+        self.bind_with(expr, |binder, expr| {
+            let value = binder.bind(expr)?;
+            if !is_assignable(&value.ty, ty) {
+                return Err(SqlError::new(expr.at, format!("Expected {ty:#}, but this is {:#}.", value.ty)));
+            }
+            binder.coerce(value, ty)
+        })
+    }
+
+    /// Binds one of the [`aggregate_calls`](crate::aggregate_calls).
+    ///
+    /// # Errors
+    /// As [`Scope::bind`].
+    pub fn bind_aggregate(&self, call: &Expr) -> Result<Aggregate, SqlError> {
+        let mut binder = Binder::new(self);
+        let (fold, input, ty) = binder.aggregate(&self.qualify(call))?;
+        Ok(Aggregate::new(fold, binder.finish(input), ty))
+    }
+
+    /// Binds one of the [`table_calls`](crate::table_calls).
+    ///
+    /// # Errors
+    /// As [`Scope::bind`].
+    pub fn bind_table_function(&self, call: &Expr) -> Result<TableFunction, SqlError> {
+        self.bind_with(call, |binder, call| binder.call(call, FunctionKind::Table)).map(TableFunction)
+    }
+
+    fn bind_with<'a>(
+        &'a self,
+        expr: &Expr,
+        rule: impl FnOnce(&mut Binder<'a>, &Expr) -> Result<Typed, SqlError>,
+    ) -> Result<BoundExpr, SqlError> {
+        let mut binder = Binder::new(self);
+        let mut typed = rule(&mut binder, &self.qualify(expr))?;
+        // The caller logs a failure before it uses NULL.
+        while let Node::OrNull(inner) = typed.node {
+            typed.node = *inner;
+        }
+        Ok(binder.finish(typed))
+    }
+}
+
+pub(super) fn unknown<'a>(what: &str, name: &Name, known: impl IntoIterator<Item = &'a str>) -> SqlError {
+    let mut error = SqlError::new(name.at, format!("Unknown {what} {name}.")).suggest(&name.text, known);
+    error.suggestion = error.suggestion.map(|known| quote_if_needed(&known).into_owned());
+    error
+}
+
+/// The value of an expression without columns, as a value of type `ty`, for `INSERT … VALUES`.
+///
+/// # Errors
+/// As [`Scope::bind_as`]; also if the evaluation fails.
+pub fn constant(expr: &Expr, ty: &SqlType, env: &Env) -> Result<Value, SqlError> {
+    Scope::default().bind_as(expr, ty)?.eval(&[], env).map_err(|error| SqlError::new(expr.at, error.0))
+}
+
+/// An expression that is ready for the rows of its [`Scope`].
+#[derive(Clone)]
+pub struct BoundExpr {
+    pub(super) node: Arc<Node>,
+    pub(super) ty: SqlType,
+    pub(super) columns: Vec<usize>,
+}
+
+impl BoundExpr {
+    /// The type of its values.
+    pub fn ty(&self) -> &SqlType {
+        &self.ty
+    }
+
+    /// The places in the row that it reads, in order.
+    pub fn columns(&self) -> &[usize] {
+        &self.columns
+    }
+
+    /// The place in the row, if it only copies a value.
+    pub fn as_column(&self) -> Option<usize> {
+        if let Node::Column(index) = *self.node { Some(index) } else { None }
+    }
+
+    /// Its value, if binding has computed it.
+    pub fn as_constant(&self) -> Option<&Value> {
+        if let Node::Constant(value) = &*self.node { Some(value) } else { None }
+    }
+
+    #[inline]
+    pub(crate) fn borrow<'a>(&'a self, row: &'a [Value], env: &Env) -> Result<Cow<'a, Value>, EvalError> {
+        self.node.eval(row, &mut Frame::new(env))
+    }
+
+    /// Its value for a row.
+    ///
+    /// # Errors
+    /// If an operator or function fails, or a limit on size is exceeded.
+    #[inline]
+    pub fn eval(&self, row: &[Value], env: &Env) -> Result<Value, EvalError> {
+        self.borrow(row, env).map(Cow::into_owned)
+    }
+
+    /// Whether it is true for a row; NULL is not.
+    ///
+    /// # Errors
+    /// As [`BoundExpr::eval`].
+    #[inline]
+    pub fn test(&self, row: &[Value], env: &Env) -> Result<bool, EvalError> {
+        Ok(self.node.truth(row, &mut Frame::new(env))? == Some(true))
+    }
+}
+
+impl fmt::Debug for BoundExpr {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("BoundExpr")
+            .field("ty", &self.ty)
+            .field("columns", &self.columns)
+            .finish_non_exhaustive()
+    }
+}
+
+/// A call that gives any number of values for a row.
+#[derive(Clone, Debug)]
+pub struct TableFunction(BoundExpr);
+
+impl TableFunction {
+    /// The type of each value.
+    pub fn ty(&self) -> &SqlType {
+        self.0.ty()
+    }
+
+    /// The places in the row that it reads, in order.
+    pub fn columns(&self) -> &[usize] {
+        self.0.columns()
+    }
+
+    /// Its values for a row; none for NULL.
+    ///
+    /// # Errors
+    /// As [`BoundExpr::eval`].
+    pub fn eval(&self, row: &[Value], env: &Env) -> Result<Vec<Value>, EvalError> {
+        Ok(match self.0.eval(row, env)? {
+            Value::Array(values) => Arc::unwrap_or_clone(values),
+            _ => Vec::new(),
+        })
+    }
+}

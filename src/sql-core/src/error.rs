@@ -1,0 +1,98 @@
+//! What a wrong statement and a failed evaluation get.
+
+use std::fmt;
+
+/// A place in a script. Lines and columns count characters from 1; 0 means that the place is unknown.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Position {
+    /// The line.
+    pub line: u32,
+    /// The column.
+    pub column: u32,
+}
+
+/// A statement that does not parse, or an expression that does not fit its columns.
+///
+/// It prints as `line 1:10: Unexpected FORM. Expected ',' or FROM. Did you mean FROM?`.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub struct SqlError {
+    /// Where the mistake is.
+    pub at: Position,
+    /// What is wrong, as whole sentences.
+    pub message: String,
+    /// What could stand there instead; may be empty.
+    pub expected: Vec<String>,
+    /// What was probably meant.
+    pub suggestion: Option<String>,
+}
+
+impl SqlError {
+    /// An error without expectation or suggestion.
+    pub fn new(at: Position, message: impl Into<String>) -> Self {
+        Self { at, message: message.into(), expected: Vec::new(), suggestion: None }
+    }
+
+    /// Suggests the candidate that is closest to `written`, if one is close.
+    #[must_use]
+    pub fn suggest<'a>(mut self, written: &str, candidates: impl IntoIterator<Item = &'a str>) -> Self {
+        self.suggestion = closest(written, candidates).map(str::to_owned);
+        self
+    }
+}
+
+impl fmt::Display for SqlError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.at.line > 0 {
+            write!(f, "line {}:{}: ", self.at.line, self.at.column)?;
+        }
+        f.write_str(&self.message)?;
+        match self.expected.as_slice() {
+            [] => {}
+            [only] => write!(f, " Expected {only}.")?,
+            [first @ .., last] => write!(f, " Expected {} or {last}.", first.join(", "))?,
+        }
+        match &self.suggestion {
+            Some(suggestion) => write!(f, " Did you mean {suggestion}?"),
+            None => Ok(()),
+        }
+    }
+}
+
+/// The candidate that differs least from `written`, ignoring case, if a typing mistake can explain the difference.
+pub fn closest<'a>(written: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    // The distance takes quadratic time.
+    const LONGEST: usize = 256;
+    if written.len() > LONGEST {
+        return None;
+    }
+    let written = written.to_uppercase();
+    let allowed = (written.len() / 3).clamp(1, 3);
+    candidates
+        .into_iter()
+        .filter(|candidate| candidate.len().abs_diff(written.len()) <= allowed)
+        .map(|candidate| (strsim::osa_distance(&written, &candidate.to_uppercase()), candidate))
+        .filter(|(distance, _)| *distance <= allowed && *distance < written.len())
+        .min_by_key(|(distance, _)| *distance)
+        .map(|(_, candidate)| candidate)
+}
+
+/// An expression that fails for one row, such as a division by zero.
+///
+/// ksqlDB logs it and goes on: a selected column becomes NULL, and a filter drops the row.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct EvalError(pub Box<str>);
+
+impl EvalError {
+    pub(crate) fn new(message: impl Into<Box<str>>) -> Self {
+        Self(message.into())
+    }
+}
+
+/// The start of a user's text, in quotes, for a message.
+pub(crate) fn excerpt(text: &str) -> String {
+    match text.char_indices().nth(60) {
+        Some((end, _)) => format!("'{}...'", &text[..end]),
+        None => format!("'{text}'"),
+    }
+}

@@ -1,0 +1,42 @@
+//! The comparison operators. As in ksqlDB, a comparison with NULL is false, not NULL.
+
+use std::cmp::Ordering;
+
+use super::cast::{cast, to_number};
+use crate::ast::Comparison;
+use crate::{SqlType, Value};
+
+/// Only values without a schema differ in kind. A string is read as the kind of the other side, and a number
+/// as the milliseconds of a timestamp.
+fn order_of_kinds(left: &Value, right: &Value) -> Option<Ordering> {
+    let read_as = |value: &Value, other: &Value| match (value, other) {
+        (Value::String(_), _) if other.own_type().is_number() => to_number(value).ok(),
+        (Value::String(_), Value::Date(_) | Value::Time(_) | Value::Timestamp(_))
+        | (Value::Int(_) | Value::BigInt(_), Value::Timestamp(_)) => {
+            cast(value, &SqlType::Any, &other.own_type()).ok()
+        }
+        _ => None,
+    };
+    read_as(left, right)
+        .map(|left| left.cmp(right))
+        .or_else(|| read_as(right, left).map(|right| left.cmp(&right)))
+}
+
+#[inline]
+pub(super) fn holds(op: Comparison, left: &Value, right: &Value) -> bool {
+    let is_unordered =
+        |value: &Value| matches!(value, Value::Null) || matches!(value, Value::Double(x) if x.is_nan());
+    if is_unordered(left) || is_unordered(right) {
+        return matches!(op, Comparison::Distinct | Comparison::NotDistinct)
+            && (left == right) == (op == Comparison::NotDistinct);
+    }
+    let order = if left.rank() == right.rank() { Some(left.cmp(right)) } else { order_of_kinds(left, right) };
+    match op {
+        Comparison::Equal | Comparison::NotDistinct => order.is_some_and(Ordering::is_eq),
+        Comparison::NotEqual | Comparison::Distinct => order.is_none_or(Ordering::is_ne),
+        Comparison::Less => order.is_some_and(Ordering::is_lt),
+        Comparison::LessOrEqual => order.is_some_and(Ordering::is_le),
+        Comparison::Greater => order.is_some_and(Ordering::is_gt),
+        Comparison::GreaterOrEqual => order.is_some_and(Ordering::is_ge),
+    }
+}

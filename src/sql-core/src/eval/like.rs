@@ -1,0 +1,57 @@
+//! The patterns of `LIKE`.
+
+use regex::Regex;
+
+use crate::EvalError;
+use crate::function::compile_regex;
+
+/// The usual shapes need no regular expression.
+pub(crate) enum Like {
+    Equal(String),
+    Prefix(String),
+    Suffix(String),
+    Contains(String),
+    Other(Regex),
+}
+
+impl Like {
+    pub fn new(pattern: &str, escape: Option<char>) -> Result<Self, EvalError> {
+        // The plain texts, and the wildcards between them.
+        let (mut texts, mut text, mut wildcards) = (Vec::new(), String::new(), String::new());
+        let mut rest = pattern.chars();
+        while let Some(character) = rest.next() {
+            if Some(character) == escape {
+                let unfinished = || EvalError::new("A LIKE pattern must not end with its escape character.");
+                text.push(rest.next().ok_or_else(unfinished)?);
+            } else if matches!(character, '%' | '_') {
+                texts.push(std::mem::take(&mut text));
+                wildcards.push(character);
+            } else {
+                text.push(character);
+            }
+        }
+        Ok(match (wildcards.as_str(), texts.as_slice()) {
+            ("", _) => Self::Equal(text),
+            ("%", [prefix]) if text.is_empty() => Self::Prefix(prefix.clone()),
+            ("%", [first]) if first.is_empty() => Self::Suffix(text),
+            ("%%", [first, inner]) if first.is_empty() && text.is_empty() => Self::Contains(inner.clone()),
+            _ => {
+                let parts = texts.iter().zip(wildcards.chars());
+                let parts = parts
+                    .map(|(text, wildcard)| regex::escape(text) + if wildcard == '%' { ".*" } else { "." });
+                let regex = format!("(?s)^{}{}$", parts.collect::<String>(), regex::escape(&text));
+                Self::Other(compile_regex(&regex, pattern)?)
+            }
+        })
+    }
+
+    pub fn matches(&self, value: &str) -> bool {
+        match self {
+            Self::Equal(text) => value == text,
+            Self::Prefix(text) => value.starts_with(text),
+            Self::Suffix(text) => value.ends_with(text),
+            Self::Contains(text) => value.contains(text),
+            Self::Other(regex) => regex.is_match(value),
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! Evaluates bound expressions.
+
+pub(crate) mod arithmetic;
+pub(crate) mod cast;
+mod compare;
+pub(crate) mod like;
+mod node;
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+pub use cast::cast;
+pub(crate) use node::{Frame, Invocation, Node};
+
+use crate::{EvalError, Value};
+
+/// What an evaluation takes from the outside world.
+#[derive(Debug)]
+pub struct Env {
+    /// The current time, in milliseconds since 1970.
+    pub now_ms: i64,
+    /// Orders rows for `EARLIEST_BY_OFFSET` and `LATEST_BY_OFFSET` when their states are merged.
+    pub offset: i64,
+    random: AtomicU64,
+}
+
+impl Env {
+    /// `RANDOM` and `UUID` follow the seed, so each environment needs its own.
+    pub fn new(now_ms: i64, seed: u64) -> Self {
+        Self { now_ms, offset: 0, random: AtomicU64::new(mix(seed)) }
+    }
+
+    pub(crate) fn random(&self) -> u64 {
+        mix(self.random.fetch_add(0x9e37_79b9_7f4a_7c15, Ordering::Relaxed))
+    }
+}
+
+/// The finalizer of SplitMix64: each bit of the input affects every bit of the output.
+pub(crate) fn mix(bits: u64) -> u64 {
+    let bits = (bits ^ bits >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    let bits = (bits ^ bits >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
+    bits ^ bits >> 31
+}
+
+pub(crate) type Outcome = Result<Value, EvalError>;
+
+/// A function or operator with everything resolved but its arguments.
+pub(crate) type Kernel = Arc<dyn Fn(&Args<'_>) -> Outcome + Send + Sync>;
+
+pub(crate) fn kernel(body: impl Fn(&Args<'_>) -> Outcome + Send + Sync + 'static) -> Kernel {
+    Arc::new(body)
+}
+
+/// The arguments of a call. Binding has checked their types; NULL and missing ones read as empty or zero.
+pub(crate) struct Args<'a> {
+    values: &'a [Cow<'a, Value>],
+    pub env: &'a Env,
+}
+
+impl<'a> Args<'a> {
+    pub fn len(&self) -> usize {
+        self.values.len()
+    }
+
+    #[inline]
+    pub fn get(&self, index: usize) -> &'a Value {
+        self.values.get(index).map_or(&Value::Null, |value| value)
+    }
+
+    pub fn starting_at(&self, first: usize) -> impl Iterator<Item = &'a Value> + Clone + use<'a> {
+        self.values.iter().skip(first).map(|value| &**value)
+    }
+
+    pub fn text(&self, index: usize) -> &'a str {
+        self.get(index).as_str().unwrap_or_default()
+    }
+
+    /// The content of BYTES or of a STRING.
+    pub fn bytes(&self, index: usize) -> &'a [u8] {
+        match self.get(index) {
+            Value::Bytes(bytes) => bytes,
+            _ => self.text(index).as_bytes(),
+        }
+    }
+
+    /// An integer, or the days or milliseconds of a time.
+    pub fn int(&self, index: usize) -> i64 {
+        match self.get(index) {
+            Value::Date(number) | Value::Time(number) => i64::from(*number),
+            Value::Timestamp(millis) => *millis,
+            other => other.as_i64().unwrap_or(0),
+        }
+    }
+
+    pub fn double(&self, index: usize) -> f64 {
+        self.get(index).as_f64().unwrap_or(0.0)
+    }
+
+    pub fn array(&self, index: usize) -> &'a [Value] {
+        self.get(index).as_array().unwrap_or_default()
+    }
+
+    pub fn map(&self, index: usize) -> &'a BTreeMap<Value, Value> {
+        match self.get(index) {
+            Value::Map(entries) => entries,
+            _ => const { &BTreeMap::new() },
+        }
+    }
+}

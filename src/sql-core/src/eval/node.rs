@@ -1,0 +1,230 @@
+//! The tree that binding builds, and its evaluation.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::compare::holds;
+use super::{Args, Env, Kernel, Outcome};
+use crate::ast::Comparison;
+use crate::{EvalError, MAX_VALUE_BYTES, Value};
+
+/// How many bytes one evaluation may make, and read inside lambdas. It bounds time and memory.
+const MAX_WORK: usize = 16 * MAX_VALUE_BYTES;
+
+#[derive(Clone)]
+pub(crate) enum Node {
+    Constant(Value),
+    Column(usize),
+    /// A parameter of a lambda, or a value of [`Node::Let`], counted from the outermost.
+    Local(usize),
+    /// Evaluates the first node once, as the next local of the second.
+    Let(Box<[Node; 2]>),
+    Compare(Comparison, Box<[Node; 2]>),
+    /// `AND` if the deciding value is false, `OR` if it is true.
+    Logic {
+        deciding: bool,
+        parts: Vec<Node>,
+    },
+    Not(Box<Node>),
+    IsNull(Box<Node>),
+    In(Box<Node>, BTreeSet<Value>),
+    Case {
+        branches: Vec<(Node, Node)>,
+        otherwise: Box<Node>,
+    },
+    /// Turns a failure into NULL.
+    OrNull(Box<Node>),
+    /// A strict call is NULL if an argument is.
+    Call {
+        kernel: Kernel,
+        arguments: Vec<Node>,
+        is_strict: bool,
+    },
+    /// The collection, the first state of `REDUCE`, and the bodies of the lambdas.
+    Invoke(Invocation, Vec<Node>),
+}
+
+/// A function that takes lambdas.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Invocation {
+    Filter,
+    Reduce,
+    Transform,
+}
+
+/// The state of one evaluation.
+pub(crate) struct Frame<'a> {
+    env: &'a Env,
+    locals: Vec<Value>,
+    work: usize,
+}
+
+impl<'a> Frame<'a> {
+    #[inline]
+    pub fn new(env: &'a Env) -> Self {
+        Self { env, locals: Vec::new(), work: 0 }
+    }
+
+    #[inline]
+    fn spend(&mut self, bytes: usize) -> Result<(), EvalError> {
+        self.work = self.work.saturating_add(bytes);
+        if self.work > MAX_WORK {
+            return Err(EvalError::new(format!(
+                "The expression processes more than {} MiB.",
+                MAX_WORK >> 20
+            )));
+        }
+        Ok(())
+    }
+
+    /// Evaluates `body` with further locals.
+    fn with(&mut self, locals: &[&Value], body: &Node, row: &[Value]) -> Outcome {
+        let outer = self.locals.len();
+        self.locals.extend(locals.iter().copied().cloned());
+        let result = body.eval(row, self).map(Cow::into_owned);
+        self.locals.truncate(outer);
+        result
+    }
+}
+
+impl Node {
+    /// Columns and constants, the most frequent operands, cost neither a call nor a copy.
+    #[inline]
+    pub fn eval<'a>(&'a self, row: &'a [Value], frame: &mut Frame<'_>) -> Result<Cow<'a, Value>, EvalError> {
+        let value = match self {
+            Self::Constant(value) => Cow::Borrowed(value),
+            Self::Column(index) => Cow::Borrowed(row.get(*index).unwrap_or(&Value::Null)),
+            _ => Cow::Owned(self.compute(row, frame)?),
+        };
+        // Only a lambda repeats nodes.
+        if !frame.locals.is_empty() {
+            frame.spend(value.size())?;
+        }
+        Ok(value)
+    }
+
+    /// The value of a condition; `None` for NULL.
+    #[inline]
+    pub fn truth(&self, row: &[Value], frame: &mut Frame<'_>) -> Result<Option<bool>, EvalError> {
+        Ok(match *self.eval(row, frame)? {
+            Value::Boolean(truth) => Some(truth),
+            _ => None,
+        })
+    }
+
+    fn compute(&self, row: &[Value], frame: &mut Frame<'_>) -> Outcome {
+        Ok(match self {
+            Self::Constant(_) | Self::Column(_) => self.eval(row, frame)?.into_owned(),
+            Self::Local(index) => frame.locals.get(*index).cloned().unwrap_or_default(),
+            Self::Let(parts) => {
+                let value = parts[0].eval(row, frame)?;
+                frame.with(&[&value], &parts[1], row)?
+            }
+            Self::Compare(op, sides) => {
+                holds(*op, &*sides[0].eval(row, frame)?, &*sides[1].eval(row, frame)?).into()
+            }
+            Self::Logic { deciding, parts } => {
+                let mut result = Some(!deciding);
+                for part in parts {
+                    match part.truth(row, frame)? {
+                        Some(truth) if truth == *deciding => return Ok(truth.into()),
+                        Some(_) => {}
+                        None => result = None,
+                    }
+                }
+                result.into()
+            }
+            Self::Not(operand) => operand.truth(row, frame)?.map(|truth| !truth).into(),
+            Self::IsNull(operand) => operand.eval(row, frame)?.is_null().into(),
+            Self::In(value, set) => set.contains(&*value.eval(row, frame)?).into(),
+            Self::Case { branches, otherwise } => {
+                for (condition, result) in branches {
+                    if condition.truth(row, frame)? == Some(true) {
+                        return result.eval(row, frame).map(Cow::into_owned);
+                    }
+                }
+                otherwise.eval(row, frame)?.into_owned()
+            }
+            Self::OrNull(inner) => match inner.eval(row, frame) {
+                Ok(value) => value.into_owned(),
+                Err(_) => frame.spend(1024).map(|()| Value::Null)?,
+            },
+            Self::Call { kernel, arguments, is_strict } => call(kernel, arguments, *is_strict, row, frame)?,
+            Self::Invoke(invocation, parts) => invoke(*invocation, parts, row, frame)?,
+        })
+    }
+}
+
+fn call(
+    kernel: &Kernel,
+    arguments: &[Node],
+    is_strict: bool,
+    row: &[Value],
+    frame: &mut Frame<'_>,
+) -> Outcome {
+    let env = frame.env;
+    let apply = |values: &[Cow<'_, Value>]| match is_strict && values.iter().any(|value| value.is_null()) {
+        true => Ok(Value::Null),
+        false => kernel(&Args { values, env }),
+    };
+    let result = match arguments {
+        [a] => apply(&[a.eval(row, frame)?]),
+        [a, b] => apply(&[a.eval(row, frame)?, b.eval(row, frame)?]),
+        [a, b, c] => apply(&[a.eval(row, frame)?, b.eval(row, frame)?, c.eval(row, frame)?]),
+        _ => apply(&arguments.iter().map(|each| each.eval(row, frame)).collect::<Result<Vec<_>, _>>()?),
+    }?;
+    match result {
+        Value::String(_) | Value::Bytes(_) | Value::Array(_) | Value::Map(_) | Value::Struct(_) => {
+            frame.spend(result.checked_size()?).map(|()| result)
+        }
+        _ => Ok(result),
+    }
+}
+
+fn invoke(invocation: Invocation, parts: &[Node], row: &[Value], frame: &mut Frame<'_>) -> Outcome {
+    let [collection, rest @ ..] = parts else { return Ok(Value::Null) };
+    let collection = collection.eval(row, frame)?;
+    let is_true = |value: Value| matches!(value, Value::Boolean(true));
+    let result = match (invocation, &*collection, rest) {
+        (Invocation::Reduce, _, [first, body]) => {
+            let state = first.eval(row, frame)?.into_owned();
+            match &*collection {
+                _ if state.is_null() => state,
+                Value::Array(all) => {
+                    all.iter().try_fold(state, |state, each| frame.with(&[&state, each], body, row))?
+                }
+                Value::Map(all) => all
+                    .iter()
+                    .try_fold(state, |state, (key, value)| frame.with(&[&state, key, value], body, row))?,
+                _ => state,
+            }
+        }
+        (_, Value::Array(elements), [body]) => {
+            let mut kept = Vec::new();
+            for element in elements.iter() {
+                let value = frame.with(&[element], body, row)?;
+                match invocation {
+                    Invocation::Filter => kept.extend(is_true(value).then(|| element.clone())),
+                    _ => kept.push(value),
+                }
+            }
+            Value::Array(kept.into())
+        }
+        (_, Value::Map(entries), [first, second @ ..]) => {
+            let mut kept = BTreeMap::new();
+            for (key, value) in entries.iter() {
+                let result = frame.with(&[key, value], first, row)?;
+                if let [second] = second {
+                    if kept.insert(result, frame.with(&[key, value], second, row)?).is_some() {
+                        return Err(EvalError::new("TRANSFORM gives two entries the same key."));
+                    }
+                } else if is_true(result) {
+                    kept.insert(key.clone(), value.clone());
+                }
+            }
+            Value::Map(kept.into())
+        }
+        _ => Value::Null,
+    };
+    result.checked_size().map(|_| result)
+}

@@ -1,0 +1,126 @@
+//! Functions between bytes, text and numbers.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+
+use crate::error::excerpt;
+use crate::eval::{Args, Outcome};
+use crate::{EvalError, Value};
+
+catalogue! { "BYTES":
+    BIGINT_FROM_BYTES ["(BYTES, STRING?) -> BIGINT"] "The number in 8 bytes, BIG_ENDIAN or LITTLE_ENDIAN."
+        Strict(|a| Ok(i64::from_be_bytes(big_endian(a)?).into()));
+    DOUBLE_FROM_BYTES ["(BYTES, STRING?) -> DOUBLE"] "The double in 8 bytes, BIG_ENDIAN or LITTLE_ENDIAN."
+        Strict(|a| Ok(f64::from_be_bytes(big_endian(a)?).into()));
+    ENCODE ["(STRING, STRING, STRING) -> STRING"] "Converts text from one of hex, utf8, ascii and base64 to another."
+        Strict(encode);
+    FROM_BYTES ["(BYTES, STRING) -> STRING"] "The bytes as text in hex, utf8, ascii or base64." Strict(from_bytes);
+    INT_FROM_BYTES ["(BYTES, STRING?) -> INT"] "The number in 4 bytes, BIG_ENDIAN or LITTLE_ENDIAN."
+        Strict(|a| Ok(i32::from_be_bytes(big_endian(a)?).into()));
+    TO_BYTES ["(STRING, STRING) -> BYTES"] "The bytes of a text in hex, utf8, ascii or base64."
+        Strict(|a| Ok(Value::Bytes(Encoding::named(a.text(1))?.decode(a.text(0))?.into())));
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Encoding {
+    Hex,
+    Utf8,
+    Ascii,
+    Base64,
+}
+
+/// In lower case.
+pub(super) fn hex(bytes: &[u8]) -> String {
+    bytes
+        .iter()
+        .flat_map(|byte| [byte >> 4, byte & 15])
+        .filter_map(|digit| char::from_digit(digit.into(), 16))
+        .collect()
+}
+
+/// Padding and line breaks are optional.
+pub(crate) fn decode_base64(text: &str) -> Option<Vec<u8>> {
+    const CONFIG: GeneralPurposeConfig = GeneralPurposeConfig::new()
+        .with_decode_padding_mode(DecodePaddingMode::Indifferent)
+        .with_decode_allow_trailing_bits(true);
+    const LENIENT: GeneralPurpose = GeneralPurpose::new(&base64::alphabet::STANDARD, CONFIG);
+    LENIENT.decode(text.replace(['\r', '\n', ' '], "")).ok()
+}
+
+impl Encoding {
+    fn named(name: &str) -> Result<Self, EvalError> {
+        let all =
+            [("hex", Self::Hex), ("utf8", Self::Utf8), ("ascii", Self::Ascii), ("base64", Self::Base64)];
+        let found =
+            all.into_iter().find(|(own, _)| own.eq_ignore_ascii_case(name)).map(|(_, encoding)| encoding);
+        found.ok_or_else(|| {
+            EvalError::new(format!("The encoding {} is not hex, utf8, ascii or base64.", excerpt(name)))
+        })
+    }
+
+    fn decode(self, text: &str) -> Result<Vec<u8>, EvalError> {
+        let byte = |pair: &[u8]| {
+            Some(char::from(pair[0]).to_digit(16)? * 16 + char::from(*pair.get(1)?).to_digit(16)?)
+        };
+        let bytes = match self {
+            Self::Hex => text.as_bytes().chunks(2).map(|pair| byte(pair).map(|byte| byte as u8)).collect(),
+            Self::Utf8 => Some(text.into()),
+            Self::Ascii => {
+                Some(text.chars().map(|each| if each.is_ascii() { each as u8 } else { b'?' }).collect())
+            }
+            Self::Base64 => decode_base64(text),
+        };
+        let name = if self == Self::Hex { "hex" } else { "base64" };
+        bytes.ok_or_else(|| EvalError::new(format!("{} is not valid {name}.", excerpt(text))))
+    }
+
+    fn encode(self, bytes: &[u8]) -> String {
+        match self {
+            Self::Hex => hex(bytes),
+            Self::Utf8 => String::from_utf8_lossy(bytes).into_owned(),
+            Self::Ascii => bytes
+                .iter()
+                .map(|byte| if byte.is_ascii() { char::from(*byte) } else { '\u{fffd}' })
+                .collect(),
+            Self::Base64 => STANDARD.encode(bytes),
+        }
+    }
+}
+
+fn from_bytes(a: &Args<'_>) -> Outcome {
+    let encoding = Encoding::named(a.text(1))?;
+    let text = encoding.encode(a.bytes(0));
+    Ok(if encoding == Encoding::Hex { text.to_ascii_uppercase() } else { text }.into())
+}
+
+fn encode(a: &Args<'_>) -> Outcome {
+    let (mut text, from, to) =
+        (a.text(0).to_owned(), Encoding::named(a.text(1))?, Encoding::named(a.text(2))?);
+    if from == to {
+        return Err(EvalError::new("The two encodings must differ."));
+    }
+    // Hex may be written as 0x1F or X'1F'; only the first form may have an odd number of digits.
+    if from == Encoding::Hex {
+        if let Some(digits) = text.strip_prefix("0x") {
+            text = "0".repeat(digits.len() % 2) + digits;
+        } else if let Some(digits) =
+            text.strip_prefix(['x', 'X']).and_then(|rest| rest.strip_prefix('\'')?.strip_suffix('\''))
+        {
+            text = digits.to_owned();
+        }
+    }
+    Ok(to.encode(&from.decode(&text)?).into())
+}
+
+fn big_endian<const N: usize>(a: &Args<'_>) -> Result<[u8; N], EvalError> {
+    let wrong_size =
+        |_| EvalError::new(format!("The number needs {N} bytes, but there are {}.", a.bytes(0).len()));
+    let mut bytes: [u8; N] = a.bytes(0).try_into().map_err(wrong_size)?;
+    if a.text(1).eq_ignore_ascii_case("LITTLE_ENDIAN") {
+        bytes.reverse();
+    } else if a.len() > 1 && !a.text(1).eq_ignore_ascii_case("BIG_ENDIAN") {
+        return Err(EvalError::new("The byte order is BIG_ENDIAN or LITTLE_ENDIAN."));
+    }
+    Ok(bytes)
+}

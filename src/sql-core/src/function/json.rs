@@ -1,0 +1,122 @@
+//! Functions on strings that hold JSON.
+
+use super::json_tree::{Json, distinct_members};
+use super::strings::bounded_array;
+use crate::bind::{Call, Prepared};
+use crate::error::excerpt;
+use crate::eval::{Args, Kernel, Outcome, kernel};
+use crate::value::{check_size, to_json};
+use crate::{Decimal, EvalError, SqlError, Value};
+
+catalogue! { "JSON":
+    EXTRACTJSONFIELD ["(STRING, STRING) -> STRING"] "The value at a path such as $.items[0].name." Prepare(extract);
+    IS_JSON_STRING ["(STRING) -> BOOLEAN"] "Whether the text is JSON."
+        Nullable(|a| Ok(Json::parse(a.text(0)).is_ok().into()));
+    JSON_ARRAY_CONTAINS ["(STRING, ANY) -> BOOLEAN"] "Whether a JSON array has the value." Nullable(contains);
+    JSON_ARRAY_LENGTH ["(STRING) -> INT"] "The number of elements of a JSON array."
+        Strict(|a| elements(a, |all| Ok(Value::Int(all.len() as i32))));
+    JSON_CONCAT ["(STRING, STRING...) -> STRING"] "Merges JSON objects; joins anything else into one array."
+        Strict(concat);
+    JSON_ITEMS ["(STRING) -> ARRAY<STRING>"] "The elements of a JSON array, each as JSON."
+        Strict(|a| elements(a, |all| bounded_array(all.iter().map(|element| element.to_string().into()))));
+    JSON_KEYS ["(STRING) -> ARRAY<STRING>"] "The names in a JSON object." Strict(keys);
+    JSON_RECORDS ["(STRING) -> MAP<STRING, STRING>"] "The members of a JSON object." Strict(records);
+    TO_JSON_STRING ["(ANY) -> STRING"] "The value as JSON." PrepareNullable(to_json_string);
+}
+
+/// The step at the front of a path, and the rest: `.name`, `[0]` or `["any name"]`.
+fn step(path: &str) -> Option<(String, &str)> {
+    if let Some(quoted) = path.strip_prefix("[\"") {
+        let (mut name, mut rest) = (String::new(), quoted.chars());
+        loop {
+            match rest.next()? {
+                '"' => return Some((name, rest.as_str().strip_prefix(']')?)),
+                '\\' => name.push(rest.next()?),
+                other => name.push(other),
+            }
+        }
+    }
+    let inner = path.strip_prefix(['.', '['])?;
+    let is_part = |character: char| character.is_alphanumeric() || "_:@".contains(character);
+    let (name, rest) = inner.split_at(inner.find(|character| !is_part(character)).unwrap_or(inner.len()));
+    let rest = if path.starts_with('[') { rest.strip_prefix(']')? } else { rest };
+    (!name.is_empty()).then(|| (name.to_owned(), rest))
+}
+
+fn parse_path(path: &str) -> Result<Vec<String>, EvalError> {
+    let invalid = || {
+        EvalError::new(format!(
+            "Invalid JSON path {}; an example is $.items[0][\"unit-price\"].",
+            excerpt(path)
+        ))
+    };
+    let (mut steps, mut rest) = (Vec::new(), path.strip_prefix('$').ok_or_else(invalid)?);
+    while !rest.is_empty() {
+        let (name, after) = step(rest).ok_or_else(invalid)?;
+        steps.push(name);
+        rest = after;
+    }
+    Ok(steps)
+}
+
+fn extract(call: &mut Call) -> Result<Kernel, SqlError> {
+    let path = Prepared::new(&call.arguments, 1, parse_path)?;
+    Ok(kernel(move |a| {
+        let root = Json::parse(a.text(0))?;
+        path.with(a, |steps| {
+            Ok(steps.iter().try_fold(&root, |json, step| json.child(step)).map(Json::to_text).into())
+        })
+    }))
+}
+
+fn elements(a: &Args<'_>, body: fn(&[Json<'_>]) -> Outcome) -> Outcome {
+    if let Json::Array(elements) = Json::parse(a.text(0))? { body(&elements) } else { Ok(Value::Null) }
+}
+
+fn contains(a: &Args<'_>) -> Outcome {
+    let Ok(Json::Array(elements)) = Json::parse(a.text(0)) else { return Ok(false.into()) };
+    let is_equal = |element: &Json<'_>| match (element, a.get(1)) {
+        (Json::String(text), Value::String(wanted)) => **text == **wanted,
+        (Json::Plain(text), Value::Double(wanted)) => {
+            text.contains(['.', 'e', 'E']) && text.parse() == Ok(*wanted)
+        }
+        (Json::Plain(text), Value::Decimal(wanted)) => Decimal::parse(text).as_ref() == Some(wanted),
+        (
+            Json::Plain(text),
+            wanted @ (Value::Null | Value::Boolean(_) | Value::Int(_) | Value::BigInt(_)),
+        ) => *text == wanted.to_string(),
+        _ => false,
+    };
+    Ok(elements.iter().any(is_equal).into())
+}
+
+fn concat(a: &Args<'_>) -> Outcome {
+    check_size((0..a.len()).map(|index| a.text(index).len()).sum())?;
+    let all = (0..a.len()).map(|index| Json::parse(a.text(index))).collect::<Result<Vec<_>, _>>()?;
+    let are_objects = all.iter().all(|json| matches!(json, Json::Object(_)));
+    let (is_single, mut members, mut elements) = (all.len() == 1, Vec::new(), Vec::new());
+    for json in all {
+        match json {
+            _ if is_single => return Ok(json.to_string().into()),
+            Json::Object(own) if are_objects => members.extend(own),
+            Json::Array(own) => elements.extend(own),
+            other => elements.push(other),
+        }
+    }
+    Ok(if are_objects { Json::Object(members) } else { Json::Array(elements) }.to_string().into())
+}
+
+fn keys(a: &Args<'_>) -> Outcome {
+    let Json::Object(members) = Json::parse(a.text(0))? else { return Ok(Value::Null) };
+    bounded_array(distinct_members(&members).map(|(name, _)| name.into()))
+}
+
+fn records(a: &Args<'_>) -> Outcome {
+    let Json::Object(members) = Json::parse(a.text(0))? else { return Ok(Value::Null) };
+    Ok(Value::map(distinct_members(&members).map(|(name, value)| (name.into(), value.to_text().into()))))
+}
+
+fn to_json_string(call: &mut Call) -> Result<Kernel, SqlError> {
+    let ty = call.ty(0).clone();
+    Ok(kernel(move |a| Ok(to_json(a.get(0), &ty).into())))
+}

@@ -1,0 +1,122 @@
+//! Functions on numbers.
+
+use crate::bind::Call;
+use crate::eval::arithmetic::negate;
+use crate::eval::{Args, Kernel, Outcome, kernel};
+use crate::{Decimal, EvalError, Rounding, SqlType, Value};
+
+catalogue! { "MATHEMATICAL":
+    ABS ["(N) -> N"] "The number without its sign." Strict(abs);
+    ACOS ["(DOUBLE) -> DOUBLE"] "The inverse cosine, in radians." Strict(|a| Ok(a.double(0).acos().into()));
+    ASIN ["(DOUBLE) -> DOUBLE"] "The inverse sine, in radians." Strict(|a| Ok(a.double(0).asin().into()));
+    ATAN ["(DOUBLE) -> DOUBLE"] "The inverse tangent, in radians." Strict(|a| Ok(a.double(0).atan().into()));
+    ATAN2 ["(DOUBLE, DOUBLE) -> DOUBLE"] "The angle of the point with this y and x, in radians."
+        Strict(|a| Ok(a.double(0).atan2(a.double(1)).into()));
+    CBRT ["(DOUBLE) -> DOUBLE"] "The cube root." Strict(|a| Ok(a.double(0).cbrt().into()));
+    CEIL ["(N) -> N"] "The next whole number upwards." Strict(|a| Ok(whole(a.get(0), f64::ceil, Rounding::Ceiling)));
+    COS ["(DOUBLE) -> DOUBLE"] "The cosine of radians." Strict(|a| Ok(a.double(0).cos().into()));
+    COSH ["(DOUBLE) -> DOUBLE"] "The hyperbolic cosine." Strict(|a| Ok(a.double(0).cosh().into()));
+    COT ["(DOUBLE) -> DOUBLE"] "The cotangent of radians." Strict(|a| Ok(a.double(0).tan().recip().into()));
+    DEGREES ["(DOUBLE) -> DOUBLE"] "Radians in degrees." Strict(|a| Ok(a.double(0).to_degrees().into()));
+    EXP ["(DOUBLE) -> DOUBLE"] "e to this power." Strict(|a| Ok(a.double(0).exp().into()));
+    FLOOR ["(N) -> N"] "The next whole number downwards." Strict(|a| Ok(whole(a.get(0), f64::floor, Rounding::Floor)));
+    GEO_DISTANCE ["(DOUBLE, DOUBLE, DOUBLE, DOUBLE, STRING?) -> DOUBLE"]
+        "The distance between two pairs of latitude and longitude, in KM or MILES." Nullable(geo_distance);
+    GREATEST ["(C, C...) -> C"] "The greatest argument that is not NULL."
+        Nullable(|a| Ok(a.starting_at(0).filter(|each| !each.is_null()).max().cloned().unwrap_or_default()));
+    LEAST ["(C, C...) -> C"] "The least argument that is not NULL."
+        Nullable(|a| Ok(a.starting_at(0).min().cloned().unwrap_or_default()));
+    LN ["(DOUBLE) -> DOUBLE"] "The natural logarithm." Strict(log);
+    LOG ["(DOUBLE, DOUBLE?) -> DOUBLE"] "The natural logarithm; with two arguments, the first is the base." Strict(log);
+    PI ["() -> DOUBLE"] "The number pi." Strict(|_| Ok(std::f64::consts::PI.into()));
+    POWER ["(DOUBLE, DOUBLE) -> DOUBLE"] "The first number to the power of the second."
+        Strict(|a| Ok(a.double(0).powf(a.double(1)).into()));
+    RADIANS ["(DOUBLE) -> DOUBLE"] "Degrees in radians." Strict(|a| Ok(a.double(0).to_radians().into()));
+    RANDOM ["() -> DOUBLE"] "A random number from 0 up to, but without, 1."
+        Volatile(|a| Ok(((a.env.random() >> 11) as f64 / (1u64 << 53) as f64).into()));
+    ROUND [
+        "(DOUBLE) -> BIGINT", "(INT) -> BIGINT", "(BIGINT) -> BIGINT", "(DOUBLE, INT) -> DOUBLE",
+        "(DECIMAL, INT?) -> DECIMAL"
+    ] "Rounds to a number of places; a half goes upwards." Prepare(|call| Ok(round(call, Rounding::HalfCeiling)));
+    SIGN ["(DOUBLE) -> INT"] "-1, 0 or 1."
+        Strict(|a| Ok((i32::from(a.double(0) > 0.0) - i32::from(a.double(0) < 0.0)).into()));
+    SIN ["(DOUBLE) -> DOUBLE"] "The sine of radians." Strict(|a| Ok(a.double(0).sin().into()));
+    SINH ["(DOUBLE) -> DOUBLE"] "The hyperbolic sine." Strict(|a| Ok(a.double(0).sinh().into()));
+    SQRT ["(DOUBLE) -> DOUBLE"] "The square root." Strict(|a| Ok(a.double(0).sqrt().into()));
+    TAN ["(DOUBLE) -> DOUBLE"] "The tangent of radians." Strict(|a| Ok(a.double(0).tan().into()));
+    TANH ["(DOUBLE) -> DOUBLE"] "The hyperbolic tangent." Strict(|a| Ok(a.double(0).tanh().into()));
+    TRUNC [
+        "(DOUBLE) -> BIGINT", "(INT) -> BIGINT", "(BIGINT) -> BIGINT", "(DOUBLE, INT) -> DOUBLE",
+        "(DECIMAL, INT?) -> DECIMAL"
+    ] "Cuts off the digits after a number of places." Prepare(|call| Ok(round(call, Rounding::Down)));
+}
+
+fn abs(a: &Args<'_>) -> Outcome {
+    Ok(match a.get(0) {
+        Value::Double(number) => number.abs().into(),
+        number if *number < Value::Int(0) => negate(number),
+        number => number.clone(),
+    })
+}
+
+fn whole(number: &Value, double: fn(f64) -> f64, rounding: Rounding) -> Value {
+    match number {
+        Value::Double(number) => double(*number).into(),
+        Value::Decimal(number) => number.rescale(0, rounding).rescale(number.scale(), rounding).into(),
+        _ => number.clone(),
+    }
+}
+
+fn log(a: &Args<'_>) -> Outcome {
+    Ok(Value::Double(match (a.len(), a.double(0)) {
+        (1, number) => number.ln(),
+        (_, base) if base <= 0.0 || base == 1.0 => f64::NAN,
+        (_, base) => a.double(1).ln() / base.ln(),
+    }))
+}
+
+fn round(call: &mut Call, rounding: Rounding) -> Kernel {
+    if let (SqlType::Decimal { precision, scale }, 1) = (&call.result, call.arguments.len()) {
+        call.result = SqlType::Decimal { precision: precision.saturating_sub(*scale).max(1), scale: 0 };
+    }
+    kernel(move |a| {
+        Ok(match (a.get(0), a.len()) {
+            (Value::Decimal(number), 1) => number.rescale(0, rounding).into(),
+            (Value::Decimal(number), _) => number.round(a.int(1), rounding).into(),
+            (Value::Double(number), 1) if rounding == Rounding::Down => Value::BigInt(*number as i64),
+            (Value::Double(number), 1) => {
+                Value::BigInt((number.floor() + f64::from(u8::from(number - number.floor() >= 0.5))) as i64)
+            }
+            (Value::Double(number), _) => {
+                let exact = Decimal::from_f64(*number)
+                    .ok_or_else(|| EvalError::new("Cannot round NaN or infinity."))?;
+                exact.round(a.int(1), rounding).to_f64().into()
+            }
+            _ => a.int(0).into(),
+        })
+    })
+}
+
+/// The haversine formula, on a sphere with the mean radius of the earth.
+fn geo_distance(a: &Args<'_>) -> Outcome {
+    if a.starting_at(0).take(4).any(Value::is_null) {
+        return Ok(Value::Null);
+    }
+    let [from_latitude, from_longitude, to_latitude, to_longitude] =
+        [0, 1, 2, 3].map(|index| a.double(index));
+    if from_latitude.abs().max(to_latitude.abs()) > 90.0
+        || from_longitude.abs().max(to_longitude.abs()) > 180.0
+    {
+        return Err(EvalError::new("A latitude is from -90 to 90, and a longitude from -180 to 180."));
+    }
+    let radius = match a.text(4).trim().to_ascii_lowercase().as_str() {
+        "" | "km" | "kilometer" | "kilometers" | "kilometre" | "kilometres" => 6371.0,
+        "mi" | "mile" | "miles" => 3959.0,
+        _ => return Err(EvalError::new("The unit of GEO_DISTANCE is KM or MILES.")),
+    };
+    let haversine = |degrees: f64| (degrees.to_radians() / 2.0).sin().powi(2);
+    let east = haversine(to_longitude - from_longitude)
+        * from_latitude.to_radians().cos()
+        * to_latitude.to_radians().cos();
+    Ok((2.0 * (haversine(to_latitude - from_latitude) + east).sqrt().asin() * radius).into())
+}

@@ -1,0 +1,256 @@
+//! Functions on strings; some also take bytes. Positions and lengths count Unicode characters.
+
+use std::ops::Range;
+
+use super::bytes::hex;
+use super::search::occurrences;
+use crate::bind::Call;
+use crate::eval::{Args, Kernel, Outcome, kernel};
+use crate::value::check_size;
+use crate::{EvalError, SqlType, Value};
+
+catalogue! { "STRING":
+    CHR ["(INT) -> STRING", "(STRING) -> STRING"] "The character with a code point, or with UTF-16 escapes." Strict(chr);
+    CONCAT ["(STRING...) -> STRING", "(BYTES...) -> BYTES"] "Joins the arguments that are not NULL."
+        PrepareNullable(|call| Ok(concat(call, 0)));
+    CONCAT_WS ["(STRING, STRING, STRING...) -> STRING", "(BYTES, BYTES, BYTES...) -> BYTES"]
+        "Joins the further arguments that are not NULL, with the first between them."
+        PrepareNullable(|call| Ok(concat(call, 1)));
+    ELT ["(INT, STRING...) -> STRING"] "The nth of the further arguments."
+        Nullable(|a| Ok(if a.int(0) < 1 { Value::Null } else { a.get(a.int(0) as usize).clone() }));
+    FIELD ["(STRING, STRING...) -> INT"] "The place of the first argument among the further ones, or 0." Nullable(field);
+    INITCAP ["(STRING) -> STRING"] "Each word with a capital first letter and the rest in lower case." Strict(initcap);
+    INSTR ["(STRING, STRING, INT?, INT?) -> INT"]
+        "The position of the nth occurrence from a start, or 0; a negative start searches backwards." Nullable(instr);
+    LCASE ["(STRING) -> STRING"] "The text in lower case." Strict(|a| Ok(a.text(0).to_lowercase().into()));
+    LEN ["(STRING) -> INT", "(BYTES) -> INT"] "The number of characters or bytes."
+        Strict(|a| Ok(Value::Int(length(a.get(0)) as i32)));
+    LPAD ["(STRING, INT, STRING) -> STRING", "(BYTES, INT, BYTES) -> BYTES"] "Pads on the left, or cuts, to a length."
+        Strict(|a| pad(a, true));
+    MASK ["(STRING) -> STRING", "(STRING, STRING, STRING, STRING, STRING) -> STRING"]
+        "Replaces capitals, small letters, digits and the rest by X, x, n and -, or by the given characters."
+        Nullable(|a| mask(a, 1, |all, _| 0..all));
+    MASK_KEEP_LEFT ["(STRING, INT) -> STRING", "(STRING, INT, STRING, STRING, STRING, STRING) -> STRING"]
+        "Masks all but the first n characters." Nullable(|a| mask(a, 2, |all, n| n..all));
+    MASK_KEEP_RIGHT ["(STRING, INT) -> STRING", "(STRING, INT, STRING, STRING, STRING, STRING) -> STRING"]
+        "Masks all but the last n characters." Nullable(|a| mask(a, 2, |all, n| 0..all - n));
+    MASK_LEFT ["(STRING, INT) -> STRING", "(STRING, INT, STRING, STRING, STRING, STRING) -> STRING"]
+        "Masks the first n characters." Nullable(|a| mask(a, 2, |_, n| 0..n));
+    MASK_RIGHT ["(STRING, INT) -> STRING", "(STRING, INT, STRING, STRING, STRING, STRING) -> STRING"]
+        "Masks the last n characters." Nullable(|a| mask(a, 2, |all, n| all - n..all));
+    MD5 ["(STRING) -> STRING"] "The MD5 hash, in hexadecimal." Strict(|a| Ok(hex(&md5::compute(a.bytes(0)).0).into()));
+    REPLACE ["(STRING, STRING, STRING) -> STRING"] "Replaces every occurrence of the second argument by the third."
+        Strict(replace);
+    RPAD ["(STRING, INT, STRING) -> STRING", "(BYTES, INT, BYTES) -> BYTES"] "Pads on the right, or cuts, to a length."
+        Strict(|a| pad(a, false));
+    SPLIT ["(STRING, STRING) -> ARRAY<STRING>", "(BYTES, BYTES) -> ARRAY<BYTES>"]
+        "The parts between the delimiters; an empty delimiter gives each character." Strict(split);
+    SPLIT_TO_MAP ["(STRING, STRING, STRING) -> MAP<STRING, STRING>"]
+        "Splits into entries at the first delimiter, and into key and value at the second." Strict(split_to_map);
+    SUBSTRING ["(STRING, INT, INT?) -> STRING", "(BYTES, INT, INT?) -> BYTES"]
+        "The part from a position, with a length; a negative position counts from the end." Strict(substring);
+    TRIM ["(STRING) -> STRING"] "The text without spaces and control characters at its ends."
+        Strict(|a| Ok(a.text(0).trim_matches(|character| character <= ' ').into()));
+    UCASE ["(STRING) -> STRING"] "The text in upper case." Strict(|a| Ok(a.text(0).to_uppercase().into()));
+    UUID ["(BYTES?) -> STRING"] "A random UUID, or the UUID in 16 bytes." Volatile(uuid);
+}
+
+/// Collects the parts of a split, and stops when they outgrow the limit.
+pub(super) fn bounded_array(parts: impl Iterator<Item = Value>) -> Outcome {
+    let mut size = 0;
+    let parts = parts.map(|part| {
+        size += part.size();
+        check_size(size).map(|()| part)
+    });
+    Ok(Value::Array(parts.collect::<Result<Vec<_>, _>>()?.into()))
+}
+
+fn length(value: &Value) -> usize {
+    match value {
+        Value::Bytes(bytes) => bytes.len(),
+        _ => value.as_str().map_or(0, |text| text.chars().count()),
+    }
+}
+
+/// The byte at which a character starts, or the end.
+fn byte_index(text: &str, characters: usize) -> usize {
+    text.char_indices().nth(characters).map_or(text.len(), |(index, _)| index)
+}
+
+fn chr(a: &Args<'_>) -> Outcome {
+    let Value::String(escapes) = a.get(0) else {
+        return Ok(u32::try_from(a.int(0)).ok().and_then(char::from_u32).map(String::from).into());
+    };
+    let units = escapes.strip_prefix("\\u").and_then(|escapes| {
+        let unit = |digits: &str| u16::from_str_radix(digits, 16).ok().filter(|_| digits.len() == 4);
+        escapes.split("\\u").map(unit).collect::<Option<Vec<_>>>()
+    });
+    Ok(units.and_then(|units| String::from_utf16(&units).ok()).into())
+}
+
+/// Joins the arguments from `first` on; one before them is the separator.
+fn concat(call: &Call, first: usize) -> Kernel {
+    let is_text = call.result == SqlType::String;
+    kernel(move |a| {
+        if first == 1 && a.get(0).is_null() {
+            return Ok(Value::Null);
+        }
+        let present = (first..a.len()).filter(|index| !a.get(*index).is_null());
+        let (text, bytes) = if first == 1 { (a.text(0), a.bytes(0)) } else { ("", &[][..]) };
+        check_size(present.clone().map(|index| a.bytes(index).len() + bytes.len()).sum())?;
+        Ok(match is_text {
+            true => Vec::from_iter(present.map(|index| a.text(index))).join(text).into(),
+            false => Value::Bytes(Vec::from_iter(present.map(|index| a.bytes(index))).join(bytes).into()),
+        })
+    })
+}
+
+fn field(a: &Args<'_>) -> Outcome {
+    let index = a.starting_at(1).position(|other| other == a.get(0) && !other.is_null());
+    Ok(index.map_or(0, |index| index as i32 + 1).into())
+}
+
+fn initcap(a: &Args<'_>) -> Outcome {
+    let is_space = |character: char| character.is_ascii_whitespace() || character == '\u{b}';
+    let (mut out, mut starts_word) = (String::new(), true);
+    // ksqlDB drops the spaces before the first word.
+    for character in a.text(0).trim_start_matches(is_space).to_lowercase().chars() {
+        if starts_word {
+            out.extend(character.to_uppercase())
+        } else {
+            out.push(character)
+        }
+        starts_word = is_space(character);
+    }
+    Ok(out.into())
+}
+
+fn instr(a: &Args<'_>) -> Outcome {
+    let (start, occurrence) =
+        (if a.len() > 2 { a.int(2) } else { 1 }, if a.len() > 3 { a.int(3) } else { 1 });
+    let (all, skipped) = (length(a.get(0)), (start.unsigned_abs() as usize).saturating_sub(1));
+    if a.starting_at(0).any(Value::is_null) || start == 0 || occurrence < 1 || skipped >= all {
+        return Ok(0.into());
+    }
+    let directed = |text: &str| if start < 0 { text.chars().rev().collect() } else { text.to_owned() };
+    let (text, wanted) = (directed(a.text(0)), directed(a.text(1)));
+    let found = occurrences(text.as_bytes(), wanted.as_bytes(), byte_index(&text, skipped), true)
+        .nth(if wanted.is_empty() { 0 } else { occurrence as usize - 1 });
+    let before = found.and_then(|index| text.get(..index)).map(|before| before.chars().count());
+    let position = before.map(|before| if start < 0 { all - before - length(a.get(1)) } else { before });
+    Ok(position.map_or(0, |position| position as i32 + 1).into())
+}
+
+fn padded<T: Clone>(
+    value: Vec<T>,
+    padding: impl Iterator<Item = T> + Clone,
+    length: usize,
+    is_left: bool,
+) -> Vec<T> {
+    let padding = Vec::from_iter(padding.cycle().take(length.saturating_sub(value.len())));
+    let mut joined = if is_left { [padding, value] } else { [value, padding] }.concat();
+    joined.truncate(length);
+    joined
+}
+
+fn pad(a: &Args<'_>, is_left: bool) -> Outcome {
+    let Some(length) = usize::try_from(a.int(1)).ok().filter(|_| !a.bytes(2).is_empty()) else {
+        return Ok(Value::Null);
+    };
+    check_size(length)?;
+    Ok(match a.get(0) {
+        Value::Bytes(bytes) => {
+            Value::Bytes(padded(bytes.to_vec(), a.bytes(2).iter().copied(), length, is_left).into())
+        }
+        _ => {
+            String::from_iter(padded(a.text(0).chars().collect(), a.text(2).chars(), length, is_left)).into()
+        }
+    })
+}
+
+/// The masks start at the argument `first`; `range` gets the length of the text and the count in the call.
+fn mask(a: &Args<'_>, first: usize, range: fn(usize, usize) -> Range<usize>) -> Outcome {
+    if a.starting_at(0).take(first).any(Value::is_null) {
+        return Ok(Value::Null);
+    }
+    let mut masks = ['X', 'x', 'n', '-'].map(Some);
+    for (mask, given) in masks.iter_mut().zip(a.starting_at(first)) {
+        let character = given.as_str().map(str::parse).transpose();
+        *mask = character.map_err(|_| EvalError::new("A mask is one character, or NULL for none."))?;
+    }
+    let count =
+        usize::try_from(a.int(1)).map_err(|_| EvalError::new("The number of characters is negative."))?;
+    let all = length(a.get(0));
+    let range = range(all, count.min(all));
+    let masked = a.text(0).chars().enumerate().map(|(index, character)| {
+        let kinds = [character.is_uppercase(), character.is_lowercase(), character.is_numeric(), true];
+        let mask = kinds.iter().zip(masks).find(|(is_kind, _)| **is_kind).and_then(|(_, mask)| mask);
+        mask.filter(|_| range.contains(&index)).unwrap_or(character)
+    });
+    Ok(String::from_iter(masked).into())
+}
+
+fn replace(a: &Args<'_>) -> Outcome {
+    let (text, old, new) = (a.text(0), a.text(1), a.text(2));
+    if new.len() > old.len() {
+        check_size(text.matches(old).count().saturating_mul(new.len()))?;
+    }
+    Ok(text.replace(old, new).into())
+}
+
+fn split(a: &Args<'_>) -> Outcome {
+    let (text, delimiter) = (a.text(0), a.bytes(1));
+    match a.get(0) {
+        whole if a.bytes(0).is_empty() => Ok(Value::array([whole.clone()])),
+        Value::Bytes(bytes) if delimiter.is_empty() => {
+            bounded_array((0..bytes.len()).map(|index| bytes.slice(index..=index).into()))
+        }
+        Value::Bytes(bytes) => {
+            let (ends, mut start) = (occurrences(bytes, delimiter, 0, false).chain([bytes.len()]), 0);
+            bounded_array(
+                ends.map(|end| bytes.slice(std::mem::replace(&mut start, end + delimiter.len())..end).into()),
+            )
+        }
+        _ if delimiter.is_empty() => {
+            bounded_array(text.chars().map(|character| character.to_string().into()))
+        }
+        _ => bounded_array(text.split(a.text(1)).map(Value::from)),
+    }
+}
+
+fn split_to_map(a: &Args<'_>) -> Outcome {
+    let (between, inside) = (a.text(1), a.text(2));
+    if between.is_empty() || inside.is_empty() || between == inside {
+        return Ok(Value::Null);
+    }
+    let entries = a.text(0).split(between).filter_map(|entry| {
+        let mut parts = entry.split(inside);
+        Some((parts.next()?.into(), parts.next()?.into()))
+    });
+    Ok(Value::map(entries))
+}
+
+fn substring(a: &Args<'_>) -> Outcome {
+    let (all, position) = (length(a.get(0)) as i64, a.int(1));
+    let start = if position < 0 { all + position } else { position - 1 }.clamp(0, all);
+    let end = if a.len() == 3 { start + a.int(2) } else { all }.clamp(start, all);
+    let (start, end, text) = (start as usize, end as usize, a.text(0));
+    Ok(match a.get(0) {
+        Value::Bytes(bytes) => bytes.slice(start..end).into(),
+        _ => text[byte_index(text, start)..byte_index(text, end)].into(),
+    })
+}
+
+fn uuid(a: &Args<'_>) -> Outcome {
+    let bits = match (a.len(), a.bytes(0).try_into()) {
+        (0, _) => {
+            // Version 4, variant 1.
+            let (high, low) = (a.env.random() & !0xf000 | 0x4000, a.env.random() >> 2 | 1 << 63);
+            u128::from(high) << 64 | u128::from(low)
+        }
+        (_, Ok(bytes)) => u128::from_be_bytes(bytes),
+        _ => return Ok(Value::Null),
+    };
+    let digits = format!("{bits:032x}");
+    Ok([0..8, 8..12, 12..16, 16..20, 20..32].map(|range| &digits[range]).join("-").into())
+}

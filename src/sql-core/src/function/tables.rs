@@ -1,0 +1,24 @@
+//! Table functions.
+
+use crate::Value;
+use crate::eval::{Args, Outcome};
+use crate::value::check_size;
+
+catalogue! { "TABLE":
+    CUBE_EXPLODE ["(ARRAY<T>) -> ARRAY<T>"] "One row for each way to replace elements by NULL." Table(cube);
+    EXPLODE ["(ARRAY<T>) -> T"] "One row for each element." Table(|a| Ok(a.get(0).clone()));
+}
+
+fn cube(a: &Args<'_>) -> Outcome {
+    let elements = a.array(0);
+    let present = elements.iter().filter(|element| !element.is_null()).count();
+    check_size(a.get(0).size().saturating_mul(1 << present.min(30)))?;
+    let row = |choice: usize| {
+        let mut bit = 1 << present;
+        Value::array(elements.iter().map(|element| {
+            bit >>= u8::from(!element.is_null());
+            if choice & bit == 0 { Value::Null } else { element.clone() }
+        }))
+    };
+    Ok(Value::array((0..1 << present).map(row)))
+}

@@ -1,0 +1,106 @@
+//! Functions on dates and times. Where ksqlDB uses the zone of its machine, these use UTC.
+
+use crate::bind::{Call, Prepared};
+use crate::eval::{Args, Kernel, Outcome, kernel};
+use crate::time::{DAY, Unit, Zone};
+use crate::{EvalError, SqlError, TimePattern, Value};
+
+catalogue! { "DATE / TIME":
+    CONVERT_TZ ["(TIMESTAMP, STRING, STRING) -> TIMESTAMP"] "Moves a local time from one zone to another."
+        Prepare(convert_zone);
+    DATEADD ["(UNIT, INT, DATE) -> DATE"] "The date a number of units later." Strict(|a| shift(a, 1));
+    DATESUB ["(UNIT, INT, DATE) -> DATE"] "The date a number of units earlier." Strict(|a| shift(a, -1));
+    DATETOSTRING ["(INT, STRING) -> STRING"] "Days since 1970 as text." Prepare(|call| with_pattern(call, format_date));
+    FORMAT_DATE ["(DATE, STRING) -> STRING"] "The date as text." Prepare(|call| with_pattern(call, format_date));
+    FORMAT_TIME ["(TIME, STRING) -> STRING"] "The time as text."
+        Prepare(|call| with_pattern(call, |pattern, zone, a| Ok(pattern.format(a.int(0), zone, &[Unit::Time])?.into())));
+    FORMAT_TIMESTAMP ["(TIMESTAMP, STRING, STRING?) -> STRING"] "The timestamp as text, in a zone."
+        Prepare(|call| with_pattern(call, format_timestamp));
+    FROM_DAYS ["(INT) -> DATE"] "The date a number of days after 1970-01-01." Strict(|a| date(a.int(0)));
+    FROM_UNIXTIME ["(BIGINT) -> TIMESTAMP"] "The timestamp of milliseconds since 1970."
+        Strict(|a| Ok(Value::Timestamp(a.int(0))));
+    PARSE_DATE ["(STRING, STRING) -> DATE"] "Reads a date." Prepare(|call| with_pattern(call, parse_date));
+    PARSE_TIME ["(STRING, STRING) -> TIME"] "Reads a time." Prepare(|call| with_pattern(call, parse_time));
+    PARSE_TIMESTAMP ["(STRING, STRING, STRING?) -> TIMESTAMP"] "Reads a timestamp, in a zone."
+        Prepare(|call| with_pattern(call, |pattern, zone, a| pattern.parse(a.text(0), zone, false).map(Value::Timestamp)));
+    STRINGTODATE ["(STRING, STRING) -> INT"] "Reads a date as days since 1970."
+        Prepare(|call| with_pattern(call, |pattern, _, a| Ok(Value::Int(pattern.parse_millis(a.text(0))?.div_euclid(DAY) as i32))));
+    STRINGTOTIMESTAMP ["(STRING, STRING, STRING?) -> BIGINT"] "Reads a timestamp as milliseconds since 1970."
+        Prepare(|call| with_pattern(call, |pattern, zone, a| pattern.parse(a.text(0), zone, false).map(Value::BigInt)));
+    TIMEADD ["(UNIT, INT, TIME) -> TIME"] "The time a number of units later." Strict(|a| shift(a, 1));
+    TIMESTAMPADD ["(UNIT, INT, TIMESTAMP) -> TIMESTAMP"] "The timestamp a number of units later." Strict(|a| shift(a, 1));
+    TIMESTAMPSUB ["(UNIT, INT, TIMESTAMP) -> TIMESTAMP"] "The timestamp a number of units earlier."
+        Strict(|a| shift(a, -1));
+    TIMESTAMPTOSTRING ["(BIGINT, STRING, STRING?) -> STRING"] "Milliseconds since 1970 as text, in a zone."
+        Prepare(|call| with_pattern(call, format_timestamp));
+    TIMESUB ["(UNIT, INT, TIME) -> TIME"] "The time a number of units earlier." Strict(|a| shift(a, -1));
+    UNIX_DATE ["(DATE?) -> INT"] "The days since 1970 of a date, or of today."
+        Volatile(|a| Ok(Value::Int(if a.len() == 0 { a.env.now_ms.div_euclid(DAY) } else { a.int(0) } as i32)));
+    UNIX_TIMESTAMP ["(TIMESTAMP?) -> BIGINT"] "The milliseconds since 1970 of a timestamp, or of now."
+        Volatile(|a| Ok(if a.len() == 0 { a.env.now_ms } else { a.int(0) }.into()));
+}
+
+fn out_of_range() -> EvalError {
+    EvalError::new("The time is out of range.")
+}
+
+fn date(days: i64) -> Outcome {
+    days.try_into().map(Value::Date).map_err(|_| out_of_range())
+}
+
+fn shift(a: &Args<'_>, direction: i64) -> Outcome {
+    let (millis, time) = (a.int(0).saturating_mul(a.int(1) * direction), a.int(2));
+    match a.get(2) {
+        Value::Date(_) => date((time * DAY).saturating_add(millis) / DAY),
+        Value::Time(_) => Ok(Value::Time((time + millis % DAY).rem_euclid(DAY) as i32)),
+        _ => time.checked_add(millis).map(Value::Timestamp).ok_or_else(out_of_range),
+    }
+}
+
+fn convert_zone(call: &mut Call) -> Result<Kernel, SqlError> {
+    let (from, to) =
+        (Prepared::new(&call.arguments, 1, Zone::parse)?, Prepared::new(&call.arguments, 2, Zone::parse)?);
+    let convert = |time: i64, from: &Zone, to: &Zone| {
+        time.checked_add(to.offset_at(time) - from.offset_at(time))
+            .map(Value::Timestamp)
+            .ok_or_else(out_of_range)
+    };
+    Ok(kernel(move |a| from.with(a, |from| to.with(a, |to| convert(a.int(0), from, to)))))
+}
+
+/// For the arguments value, pattern and optional zone.
+fn with_pattern(
+    call: &Call,
+    body: fn(&TimePattern, &Zone, &Args<'_>) -> Outcome,
+) -> Result<Kernel, SqlError> {
+    let pattern = Prepared::new(&call.arguments, 1, TimePattern::new)?;
+    let zone = match call.arguments.len() {
+        3 => Prepared::new(&call.arguments, 2, Zone::parse)?,
+        _ => Prepared::Once(Zone::utc()),
+    };
+    Ok(kernel(move |a| pattern.with(a, |pattern| zone.with(a, |zone| body(pattern, zone, a)))))
+}
+
+fn format_date(pattern: &TimePattern, zone: &Zone, a: &Args<'_>) -> Outcome {
+    Ok(pattern.format(a.int(0).saturating_mul(DAY), zone, &[Unit::Date])?.into())
+}
+
+fn format_timestamp(pattern: &TimePattern, zone: &Zone, a: &Args<'_>) -> Outcome {
+    Ok(pattern.format(a.int(0), zone, &[Unit::Date, Unit::Time, Unit::Zone])?.into())
+}
+
+fn parse_date(pattern: &TimePattern, zone: &Zone, a: &Args<'_>) -> Outcome {
+    let millis = pattern.parse(a.text(0), zone, true)?;
+    if millis % DAY == 0 {
+        date(millis / DAY)
+    } else {
+        Err(EvalError::new("A date cannot have a time of day."))
+    }
+}
+
+fn parse_time(pattern: &TimePattern, zone: &Zone, a: &Args<'_>) -> Outcome {
+    if pattern.needs(Unit::Date) {
+        return Err(EvalError::new("The pattern of a time cannot have a field of a date."));
+    }
+    Ok(Value::Time(pattern.parse(a.text(0), zone, false)?.rem_euclid(DAY) as i32))
+}

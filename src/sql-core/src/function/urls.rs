@@ -1,0 +1,114 @@
+//! Functions on URLs, which are read as Java's `URI` reads them.
+
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+
+use crate::eval::{Args, Outcome};
+use crate::{EvalError, Value};
+
+catalogue! { "URL":
+    URL_DECODE_PARAM ["(STRING) -> STRING"] "Decodes the value of a form parameter." Strict(decode_parameter);
+    URL_ENCODE_PARAM ["(STRING) -> STRING"] "Encodes the value of a form parameter."
+        Strict(|a| Ok(utf8_percent_encode(a.text(0), ESCAPED).to_string().replace(' ', "+").into()));
+    URL_EXTRACT_FRAGMENT ["(STRING) -> STRING"] "The part after #." Strict(|a| Ok(url(a)?.fragment.map(decode).into()));
+    URL_EXTRACT_HOST ["(STRING) -> STRING"] "The host." Strict(|a| Ok(url(a)?.server().map(|(host, _)| host).into()));
+    URL_EXTRACT_PARAMETER ["(STRING, STRING) -> STRING"] "The first value of a parameter of the query."
+        Strict(parameter);
+    URL_EXTRACT_PATH ["(STRING) -> STRING"] "The path." Strict(|a| Ok(url(a)?.path.map(decode).into()));
+    URL_EXTRACT_PORT ["(STRING) -> INT"] "The port." Strict(|a| Ok(url(a)?.server().and_then(|(_, port)| port).into()));
+    URL_EXTRACT_PROTOCOL ["(STRING) -> STRING"] "The scheme." Strict(|a| Ok(url(a)?.scheme.into()));
+    URL_EXTRACT_QUERY ["(STRING) -> STRING"] "The part after ?." Strict(|a| Ok(url(a)?.query.map(decode).into()));
+}
+
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'*').remove(b' ');
+
+#[derive(Default)]
+struct Url<'a> {
+    scheme: Option<&'a str>,
+    authority: Option<&'a str>,
+    path: Option<&'a str>,
+    query: Option<&'a str>,
+    fragment: Option<&'a str>,
+}
+
+fn has_valid_escapes(text: &str) -> bool {
+    text.split('%').skip(1).all(|rest| rest.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2)
+}
+
+fn decode(text: &str) -> String {
+    percent_decode_str(text).decode_utf8_lossy().into_owned()
+}
+
+fn decode_parameter(a: &Args<'_>) -> Outcome {
+    if !has_valid_escapes(a.text(0)) {
+        return Err(EvalError::new("A % must have two hexadecimal digits after it."));
+    }
+    Ok(decode(&a.text(0).replace('+', " ")).into())
+}
+
+fn split_off(text: &str, mark: char) -> (&str, Option<&str>) {
+    text.split_once(mark).map_or((text, None), |(before, after)| (before, Some(after)))
+}
+
+/// The error does not show the URL, which may hold a password.
+fn url<'a>(a: &Args<'a>) -> Result<Url<'a>, EvalError> {
+    parse(a.text(0)).ok_or_else(|| EvalError::new("The text is not a valid URL."))
+}
+
+fn parse(text: &str) -> Option<Url<'_>> {
+    let is_illegal = |each: char| each.is_whitespace() || each.is_control() || "\"<>\\^`{|}".contains(each);
+    let (mut rest, fragment) = split_off(text, '#');
+    if text.contains(is_illegal)
+        || !has_valid_escapes(text)
+        || fragment.is_some_and(|part| part.contains('#'))
+    {
+        return None;
+    }
+    let mut url = Url { fragment, ..Url::default() };
+    if let Some((scheme, after)) = rest.split_once(':').filter(|(scheme, _)| !scheme.contains(['/', '?'])) {
+        let is_name = scheme.starts_with(|first: char| first.is_ascii_alphabetic())
+            && scheme.chars().all(|each| each.is_ascii_alphanumeric() || "+-.".contains(each));
+        (url.scheme, rest) =
+            (Some(scheme), Some(after).filter(|after| is_name && !matches!(*after, "" | "//"))?);
+        // As in mailto:name, there are no further parts.
+        if !rest.starts_with('/') {
+            return Some(url);
+        }
+    }
+    (rest, url.query) = split_off(rest, '?');
+    if let Some(after) = rest.strip_prefix("//") {
+        let (authority, path) = after.split_at(after.find('/').unwrap_or(after.len()));
+        (url.authority, rest) = (Some(authority), path);
+    }
+    (!rest.contains(['[', ']'])).then_some(Url { path: Some(rest), ..url })
+}
+
+impl<'a> Url<'a> {
+    /// The host and the port, if the authority has the form of a server's address.
+    fn server(&self) -> Option<(&'a str, Option<i32>)> {
+        let address = self.authority?.splitn(2, '@').last()?;
+        let end = if address.starts_with('[') {
+            address.find(']')? + 1
+        } else {
+            address.find(':').unwrap_or(address.len())
+        };
+        let (host, port) = address.split_at(end);
+        let is_label = |label: &str| {
+            label.trim_matches('-') == label
+                && !label.is_empty()
+                && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
+        };
+        let port = match port {
+            "" | ":" => None,
+            _ => Some(port.strip_prefix(':').filter(|port| !port.starts_with(['+', '-']))?.parse().ok()?),
+        };
+        (host.starts_with('[') || host.strip_suffix('.').unwrap_or(host).split('.').all(is_label))
+            .then_some((host, port))
+    }
+}
+
+fn parameter(a: &Args<'_>) -> Outcome {
+    let Some(query) = url(a)?.query.map(decode) else { return Ok(Value::Null) };
+    let found =
+        query.split('&').map(|parameter| split_off(parameter, '=')).find(|(name, _)| *name == a.text(1));
+    Ok(found.map(|(_, value)| value.unwrap_or_default()).into())
+}

@@ -1,0 +1,325 @@
+//! The grammar of expressions, from the weakest operator to the strongest.
+
+use super::MAX_DEPTH;
+use super::cursor::{Parser, Result, check_unique};
+use super::lexer::Kind;
+use super::types::simple_type;
+use crate::ast::{Arithmetic, Comparison, Expr, ExprKind, TimeUnit};
+use crate::{Position, SqlError};
+
+const COMPARISONS: [(&str, Comparison); 7] = [
+    ("=", Comparison::Equal),
+    ("<>", Comparison::NotEqual),
+    ("!=", Comparison::NotEqual),
+    ("<", Comparison::Less),
+    ("<=", Comparison::LessOrEqual),
+    (">", Comparison::Greater),
+    (">=", Comparison::GreaterOrEqual),
+];
+
+/// Symbol, strength and operator; `||` is a call of CONCAT.
+const OPERATORS: [(&str, u8, Option<Arithmetic>); 6] = [
+    ("||", 1, None),
+    ("+", 2, Some(Arithmetic::Add)),
+    ("-", 2, Some(Arithmetic::Subtract)),
+    ("*", 3, Some(Arithmetic::Multiply)),
+    ("/", 3, Some(Arithmetic::Divide)),
+    ("%", 3, Some(Arithmetic::Remainder)),
+];
+
+/// The functions whose first argument is a unit. Elsewhere `DAYS` may name a column.
+const WITH_UNIT: [&str; 6] = ["DATEADD", "DATESUB", "TIMEADD", "TIMESUB", "TIMESTAMPADD", "TIMESTAMPSUB"];
+
+impl Parser<'_> {
+    /// Makes every expression, after its operands, and so bounds the height of the tree.
+    fn node(&mut self, kind: ExprKind, at: Position) -> Result<Expr> {
+        let expr = Expr { kind, at };
+        let first_operand = self.heights.len().saturating_sub(expr.children().len());
+        let height = self.heights.drain(first_operand..).max().unwrap_or(0) + 1;
+        self.heights.push(height);
+        if height > MAX_DEPTH { Err(Self::too_deep(at)) } else { Ok(expr) }
+    }
+
+    pub fn expression(&mut self) -> Result<Expr> {
+        self.nested(|parser| {
+            parser.chain("OR", ExprKind::Or, |parser| parser.chain("AND", ExprKind::And, Self::negation))
+        })
+    }
+
+    fn chain(
+        &mut self,
+        keyword: &'static str,
+        join: fn(Vec<Expr>) -> ExprKind,
+        operand: fn(&mut Self) -> Result<Expr>,
+    ) -> Result<Expr> {
+        let (at, first) = (self.at(), operand(self)?);
+        if !self.peek().is(keyword) {
+            return Ok(first);
+        }
+        let mut parts = vec![first];
+        while self.eat_quietly(keyword) {
+            parts.push(operand(self)?);
+        }
+        self.node(join(parts), at)
+    }
+
+    fn negation(&mut self) -> Result<Expr> {
+        let mut places = Vec::new();
+        while self.peek().is("NOT") {
+            places.push(self.advance().at);
+        }
+        let value = self.value(1)?;
+        let mut expr = self.predicate(value)?;
+        while let Some(at) = places.pop() {
+            expr = self.node(ExprKind::Not(expr.into()), at)?;
+        }
+        Ok(expr)
+    }
+
+    fn operand(&mut self) -> Result<Box<Expr>> {
+        self.value(1).map(Box::new)
+    }
+
+    fn predicate(&mut self, value: Expr) -> Result<Expr> {
+        let at = self.at();
+        if let Some((_, op)) = COMPARISONS.iter().find(|(symbol, _)| self.eat_quietly(symbol)) {
+            let kind = ExprKind::Compare { op: *op, left: value.into(), right: self.operand()? };
+            return self.node(kind, at);
+        }
+        if !["IS", "NOT", "BETWEEN", "IN", "LIKE"].iter().any(|keyword| self.peek().is(keyword)) {
+            return Ok(value);
+        }
+        let (kind, negated) = self.keyword_predicate(value.into())?;
+        let expr = self.node(kind, at)?;
+        if negated { self.node(ExprKind::Not(expr.into()), at) } else { Ok(expr) }
+    }
+
+    /// The predicate, and whether it is negated.
+    fn keyword_predicate(&mut self, value: Box<Expr>) -> Result<(ExprKind, bool)> {
+        let (is, negated) = (self.eat_quietly("IS"), self.eat("NOT"));
+        let kind = if is && self.eat("NULL") {
+            ExprKind::IsNull(value)
+        } else if is && self.phrase("DISTINCT FROM")? {
+            let op = if negated { Comparison::NotDistinct } else { Comparison::Distinct };
+            return Ok((ExprKind::Compare { op, left: value, right: self.operand()? }, false));
+        } else if !is && self.eat("BETWEEN") {
+            let low = self.operand()?;
+            self.expect("AND")?;
+            ExprKind::Between { value, low, high: self.operand()? }
+        } else if !is && self.eat("IN") {
+            self.expect("(")?;
+            let list = self.list(Self::expression)?;
+            self.expect(")")?;
+            ExprKind::In { value, list }
+        } else if !is && self.eat("LIKE") {
+            ExprKind::Like { value, pattern: self.operand()?, escape: self.escape()? }
+        } else {
+            return Err(self.unexpected());
+        };
+        Ok((kind, negated))
+    }
+
+    fn escape(&mut self) -> Result<Option<char>> {
+        if self.ahead(1).kind != Kind::String || !self.eat_quietly("ESCAPE") {
+            return Ok(None);
+        }
+        let at = self.at();
+        self.string()?.parse().map(Some).map_err(|_| SqlError::new(at, "ESCAPE takes exactly one character."))
+    }
+
+    /// An expression whose operators have at least this strength.
+    fn value(&mut self, strength: u8) -> Result<Expr> {
+        let mut left = self.signed()?;
+        while let Some((_, own, op)) =
+            OPERATORS.iter().find(|each| each.1 >= strength && self.peek().is(each.0))
+        {
+            let (at, right) = (self.advance().at, self.value(own + 1)?);
+            let kind = match op {
+                Some(op) => ExprKind::Arithmetic { op: *op, left: left.into(), right: right.into() },
+                None => ExprKind::Call { name: "CONCAT".to_owned(), arguments: vec![left, right] },
+            };
+            left = self.node(kind, at)?;
+        }
+        Ok(left)
+    }
+
+    fn signed(&mut self) -> Result<Expr> {
+        let mut places = Vec::new();
+        // A minus sign before a number belongs to the literal.
+        while self.peek().is("+") || self.peek().is("-") && self.ahead(1).kind != Kind::Number {
+            places.extend(Some(self.advance()).filter(|sign| sign.is("-")).map(|sign| sign.at));
+        }
+        let primary = self.primary()?;
+        let mut expr = self.suffixes(primary)?;
+        while let Some(at) = places.pop() {
+            expr = self.node(ExprKind::Negate(expr.into()), at)?;
+        }
+        Ok(expr)
+    }
+
+    fn suffixes(&mut self, mut base: Expr) -> Result<Expr> {
+        loop {
+            let at = self.at();
+            let kind = if self.eat_quietly("[") {
+                let index = self.expression()?.into();
+                self.expect("]")?;
+                ExprKind::Subscript { base: base.into(), index }
+            } else if !self.ahead(1).is("*") && self.eat_quietly("->") {
+                ExprKind::Field { base: base.into(), field: self.any_name()? }
+            } else if self.peek().is("AT") && self.ahead(1).is("TIME") && self.phrase("AT TIME ZONE")? {
+                ExprKind::AtTimeZone { value: base.into(), zone: self.string()? }
+            } else {
+                return Ok(base);
+            };
+            base = self.node(kind, at)?;
+        }
+    }
+
+    fn primary(&mut self) -> Result<Expr> {
+        let at = self.at();
+        if self.eat_quietly("(") {
+            let inner = self.expression()?;
+            return self.expect(")").map(|()| inner);
+        }
+        let opens = |parser: &Self, word, symbol| parser.peek().is(word) && parser.ahead(1).is(symbol);
+        let rule: fn(&mut Self) -> Result<ExprKind> = match () {
+            () if self.peek().is("CASE") => Self::case,
+            () if self.peek().is("CAST") => Self::cast,
+            () if opens(self, "ARRAY", "[") || opens(self, "MAP", "(") || opens(self, "STRUCT", "(") => {
+                Self::constructor
+            }
+            () if self.is_name(0) && self.ahead(1).is("(") => Self::call,
+            () => Self::leaf,
+        };
+        let kind = rule(self)?;
+        self.node(kind, at)
+    }
+
+    fn leaf(&mut self) -> Result<ExprKind> {
+        if let Some(value) = self.literal()? {
+            return Ok(ExprKind::Literal(value));
+        }
+        if !self.is_name(0) {
+            return Err(self.missing("an expression"));
+        }
+        let (name, at) = (self.name()?, self.at());
+        let has_amount = matches!(self.peek().kind, Kind::Number | Kind::String);
+        if !name.quoted && name.text == "INTERVAL" && has_amount {
+            return self.interval();
+        }
+        if let Some(ty) = simple_type(&name.text).filter(|_| self.peek().kind == Kind::String) {
+            let text = ExprKind::Literal(self.string()?.into());
+            return Ok(ExprKind::Cast { value: self.node(text, at)?.into(), ty });
+        }
+        Ok(if self.eat_quietly(".") {
+            ExprKind::Column { qualifier: Some(name), name: self.any_name()? }
+        } else if self.parameters.contains(&name.text) {
+            ExprKind::Parameter(name.text)
+        } else {
+            ExprKind::Column { qualifier: None, name }
+        })
+    }
+
+    /// `1 HOUR`, `'1' HOUR` or `'1 hour'`.
+    fn interval(&mut self) -> Result<ExprKind> {
+        let token = self.advance();
+        let (amount, unit) = match token.text.trim().split_once(' ') {
+            Some((amount, unit)) => (amount, TimeUnit::parse(unit.trim())),
+            None => (token.text.trim(), Some(self.unit()?)),
+        };
+        match (amount.parse::<u32>(), unit) {
+            (Ok(amount), Some(unit)) => Ok(ExprKind::Interval { amount: amount.into(), unit }),
+            _ => Err(SqlError::new(
+                token.at,
+                "An interval is a whole number and a unit, as in INTERVAL 2 HOURS.",
+            )),
+        }
+    }
+
+    fn case(&mut self) -> Result<ExprKind> {
+        self.advance();
+        let operand = if self.sees("WHEN") { None } else { Some(self.expression()?.into()) };
+        let mut branches = Vec::new();
+        self.expect("WHEN")?;
+        while branches.is_empty() || self.eat("WHEN") {
+            let condition = self.expression()?;
+            self.expect("THEN")?;
+            branches.push((condition, self.expression()?));
+        }
+        let otherwise = if self.eat("ELSE") { Some(self.expression()?.into()) } else { None };
+        self.expect("END").map(|()| ExprKind::Case { operand, branches, otherwise })
+    }
+
+    fn cast(&mut self) -> Result<ExprKind> {
+        self.advance();
+        self.expect("(")?;
+        let value = self.expression()?.into();
+        self.expect("AS")?;
+        let ty = self.sql_type()?;
+        self.expect(")").map(|()| ExprKind::Cast { value, ty })
+    }
+
+    fn constructor(&mut self) -> Result<ExprKind> {
+        let (word, _) = (self.advance(), self.advance());
+        let assigned = |parser: &mut Self| parser.expect(":=").and_then(|()| parser.expression());
+        if word.is("ARRAY") {
+            self.list_until("]", Self::expression).map(ExprKind::Array)
+        } else if word.is("MAP") {
+            self.list_until(")", |parser| Ok((parser.expression()?, assigned(parser)?))).map(ExprKind::Map)
+        } else {
+            let fields = self.list_until(")", |parser| Ok((parser.name()?, assigned(parser)?)))?;
+            check_unique("field", fields.iter().map(|(name, _)| (name.text.as_str(), name.at)))?;
+            Ok(ExprKind::Struct(fields))
+        }
+    }
+
+    fn call(&mut self) -> Result<ExprKind> {
+        let mut name = self.name()?.text.to_ascii_uppercase();
+        self.advance();
+        if name == "COUNT" && self.eat_quietly("DISTINCT") {
+            "COUNT_DISTINCT".clone_into(&mut name);
+        } else if name == "COUNT" && self.eat_quietly("*") {
+            return self.expect(")").map(|()| ExprKind::Call { name, arguments: Vec::new() });
+        }
+        let mut wants_unit = WITH_UNIT.contains(&name.as_str());
+        let arguments = self.list_until(")", |parser| {
+            if std::mem::take(&mut wants_unit) {
+                let (at, unit) = (parser.at(), parser.unit()?);
+                parser.node(ExprKind::Unit(unit), at)
+            } else if parser.is_lambda() {
+                parser.lambda()
+            } else {
+                parser.expression()
+            }
+        })?;
+        Ok(ExprKind::Call { name, arguments })
+    }
+
+    fn is_lambda(&self) -> bool {
+        let mut last = 0;
+        if self.peek().is("(") {
+            last = 2;
+            while self.is_name(last - 1) && self.ahead(last).is(",") {
+                last += 2;
+            }
+        }
+        (last == 0 || self.ahead(last).is(")")) && self.ahead(last + 1).is("=>")
+    }
+
+    fn lambda(&mut self) -> Result<Expr> {
+        let at = self.at();
+        let names =
+            if self.eat_quietly("(") { self.list_until(")", Self::name)? } else { vec![self.name()?] };
+        check_unique("parameter", names.iter().map(|name| (name.text.as_str(), name.at)))?;
+        if names.len() > 3 {
+            return Err(SqlError::new(at, "A lambda has at most three parameters."));
+        }
+        self.expect("=>")?;
+        let (parameters, outer) =
+            (Vec::from_iter(names.into_iter().map(|name| name.text)), self.parameters.len());
+        self.parameters.extend(parameters.iter().cloned());
+        let body = self.expression()?.into();
+        self.parameters.truncate(outer);
+        self.node(ExprKind::Lambda { parameters, body }, at)
+    }
+}

@@ -1,0 +1,185 @@
+//! Cuts a script into tokens, one statement at a time.
+
+use std::ops::Range;
+
+use super::{MAX_SCRIPT_BYTES, MAX_TOKENS};
+use crate::{Position, SqlError};
+
+/// Longer symbols come before their prefixes.
+const SYMBOLS: [&str; 23] = [
+    "<>", "!=", "<=", ">=", "||", ":=", "->", "=>", "=", "<", ">", "+", "-", "*", "/", "%", "(", ")", "[",
+    "]", ",", ".", ";",
+];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    /// A keyword or a name without quotes.
+    Word,
+    /// A name in back quotes or double quotes.
+    Quoted,
+    String,
+    Number,
+    Symbol,
+    /// `${name}`
+    Variable,
+    /// A character that the language does not use.
+    Unknown,
+    End,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Token {
+    pub kind: Kind,
+    /// Without quotes and their escapes; a word is in upper case.
+    pub text: String,
+    pub at: Position,
+    pub span: Range<usize>,
+}
+
+impl Token {
+    /// Whether it is this keyword or symbol.
+    pub fn is(&self, text: &str) -> bool {
+        matches!(self.kind, Kind::Word | Kind::Symbol) && self.text == text
+    }
+}
+
+pub(super) struct Lexer<'a> {
+    source: &'a str,
+    offset: usize,
+    at: Position,
+}
+
+fn is_word_part(character: char) -> bool {
+    character.is_ascii_alphanumeric() || matches!(character, '_' | '@')
+}
+
+fn length_while(text: &str, test: impl Fn(char) -> bool) -> usize {
+    text.find(|character| !test(character)).unwrap_or(text.len())
+}
+
+fn number_length(text: &str) -> usize {
+    let digits = |from: usize| from + length_while(&text[from..], |digit| digit.is_ascii_digit());
+    let mut end = digits(0);
+    if text[end..].starts_with('.') {
+        end = digits(end + 1);
+    }
+    if text[end..].starts_with(['e', 'E']) {
+        let exponent = end + 1 + usize::from(text[end + 1..].starts_with(['+', '-']));
+        if digits(exponent) > exponent {
+            end = digits(exponent);
+        }
+    }
+    if text[..end].starts_with('.') && digits(1) == 1 { 0 } else { end }
+}
+
+impl<'a> Lexer<'a> {
+    pub fn new(source: &'a str) -> Result<Self, SqlError> {
+        if source.len() > MAX_SCRIPT_BYTES {
+            let message = format!("The script is larger than {} MiB.", MAX_SCRIPT_BYTES >> 20);
+            return Err(SqlError::new(Position::default(), message));
+        }
+        let offset = source.len() - source.trim_start_matches('\u{feff}').len();
+        Ok(Self { source, offset, at: Position { line: 1, column: 1 } })
+    }
+
+    /// The tokens of the next statement that is not empty, with its `;` if it has one; none at the end.
+    pub fn statement(&mut self) -> Result<Vec<Token>, SqlError> {
+        let mut tokens = Vec::new();
+        loop {
+            let token = self.token()?;
+            let is_last = token.is(";");
+            if token.kind == Kind::End {
+                return Ok(tokens);
+            } else if tokens.len() == MAX_TOKENS {
+                let message = format!("The statement has more than {MAX_TOKENS} words and symbols.");
+                return Err(SqlError::new(token.at, message));
+            } else if !(is_last && tokens.is_empty()) {
+                tokens.push(token);
+                if is_last {
+                    return Ok(tokens);
+                }
+            }
+        }
+    }
+
+    /// Where the text that was read so far ends.
+    pub fn position(&self) -> Position {
+        self.at
+    }
+
+    fn rest(&self) -> &'a str {
+        &self.source[self.offset..]
+    }
+
+    fn skip(&mut self, bytes: usize) {
+        for character in self.rest()[..bytes].chars() {
+            self.at = match character {
+                '\n' => Position { line: self.at.line + 1, column: 1 },
+                _ => Position { column: self.at.column + 1, ..self.at },
+            };
+        }
+        self.offset += bytes;
+    }
+
+    fn skip_blanks(&mut self) -> Result<(), SqlError> {
+        loop {
+            self.skip(length_while(self.rest(), char::is_whitespace));
+            if self.rest().starts_with("--") {
+                self.skip(length_while(self.rest(), |character| character != '\n'));
+            } else if let Some(comment) = self.rest().strip_prefix("/*") {
+                let end = comment.find("*/");
+                self.skip(end.ok_or_else(|| SqlError::new(self.at, "This comment has no closing */."))? + 4);
+            } else {
+                return Ok(());
+            }
+        }
+    }
+
+    /// The content and the length of the quoted text at the front.
+    fn quoted(&self, quote: char) -> Result<(String, usize), SqlError> {
+        let (mut content, mut rest) = (String::new(), &self.rest()[1..]);
+        while let Some((part, after)) = rest.split_once(quote) {
+            content.push_str(part);
+            match after.strip_prefix(quote) {
+                Some(after) => rest = after,
+                None => return Ok((content, self.rest().len() - after.len())),
+            }
+            content.push(quote);
+        }
+        let what = if quote == '\'' { "string" } else { "name" };
+        Err(SqlError::new(self.at, format!("This {what} has no closing {quote}.")))
+    }
+
+    fn token(&mut self) -> Result<Token, SqlError> {
+        self.skip_blanks()?;
+        let rest = self.rest();
+        let plain = |kind, length: usize| (kind, (rest[..length].to_ascii_uppercase(), length));
+        let word = length_while(rest, is_word_part);
+        let number =
+            if rest.starts_with(|c: char| c.is_ascii_digit() || c == '.') { number_length(rest) } else { 0 };
+        let (kind, (text, length)) = match rest.chars().next() {
+            None => plain(Kind::End, 0),
+            Some('\'') => (Kind::String, self.quoted('\'')?),
+            Some(quote @ ('`' | '"')) => (Kind::Quoted, self.quoted(quote)?),
+            Some(_) if number > 0 && number >= word => plain(Kind::Number, number),
+            Some(first) if word > 0 && first != '@' => plain(Kind::Word, word),
+            Some(first) => {
+                match (variable_name(rest), SYMBOLS.iter().find(|each| rest.starts_with(**each))) {
+                    (Some(name), _) => (Kind::Variable, (name.to_owned(), name.len() + 3)),
+                    (_, Some(symbol)) => plain(Kind::Symbol, symbol.len()),
+                    _ => plain(Kind::Unknown, first.len_utf8()),
+                }
+            }
+        };
+        let token = Token { kind, text, at: self.at, span: self.offset..self.offset + length };
+        self.skip(length);
+        Ok(token)
+    }
+}
+
+/// The name in the `${name}` at the front of `text`.
+pub(super) fn variable_name(text: &str) -> Option<&str> {
+    let inner = text.strip_prefix("${")?;
+    let (name, after) = inner.split_at(length_while(inner, is_word_part));
+    (!name.is_empty() && after.starts_with('}')).then_some(name)
+}

@@ -1,0 +1,223 @@
+//! Reads a date or time by a pattern.
+
+use super::calendar::{days_of, month_length};
+use super::format::{cut, field};
+use super::pattern::{Item, TimePattern, Unit};
+use super::zone::parse_offset;
+use super::{DAY, Zone};
+use crate::EvalError;
+use crate::error::excerpt;
+
+/// Java reads the abbreviation of a zone as a region, whose rules then decide on daylight saving time.
+const ABBREVIATIONS: [(&[&str], &str); 9] = [
+    (&["PST", "PDT"], "America/Los_Angeles"),
+    (&["MST", "MDT"], "America/Denver"),
+    (&["CST", "CDT"], "America/Chicago"),
+    (&["EST", "EDT"], "America/New_York"),
+    (&["BST"], "Europe/London"),
+    (&["CET", "CEST"], "Europe/Paris"),
+    (&["EET", "EEST"], "Europe/Bucharest"),
+    (&["JST"], "Asia/Tokyo"),
+    (&["AEST", "AEDT"], "Australia/Sydney"),
+];
+
+#[derive(Clone)]
+struct Reader<'a> {
+    rest: &'a str,
+    /// By their pattern letters.
+    fields: Vec<(char, i64)>,
+    offset: Option<i64>,
+    zone: Option<Zone>,
+    /// The rules of Java's older `SimpleDateFormat`: any number of digits, and values that carry over.
+    is_lenient: bool,
+}
+
+/// The digits that numbers of a fixed width need directly after a number.
+fn reserved_digits(following: &[Item]) -> usize {
+    let widths = following.iter().map_while(|item| match item {
+        Item::Number { min, .. } => Some(*min),
+        _ => None,
+    });
+    widths.sum()
+}
+
+impl Reader<'_> {
+    fn eat(&mut self, word: &str) -> bool {
+        let found =
+            self.rest.split_at_checked(word.len()).filter(|(front, _)| front.eq_ignore_ascii_case(word));
+        found.inspect(|(_, rest)| self.rest = rest).is_some()
+    }
+
+    fn read(&mut self, items: &[Item]) -> Option<()> {
+        for (index, item) in items.iter().enumerate() {
+            match item {
+                Item::Literal(character) => self.eat(character.encode_utf8(&mut [0; 4])).then_some(())?,
+                Item::Number { letter, min, max } => {
+                    self.number(*letter, *min, *max, reserved_digits(&items[index + 1..]))?;
+                }
+                Item::Words { letter, words, length } => {
+                    let lengths = if self.is_lenient || *length > 3 { [usize::MAX, 3] } else { [*length; 2] };
+                    let found = lengths
+                        .iter()
+                        .find_map(|each| words.iter().position(|word| self.eat(cut(word, *each))));
+                    self.fields.push((*letter, found? as i64 + 1));
+                }
+                Item::Offset(letter, count) => self.offset = Some(self.offset(*letter, *count)?),
+                Item::Zone(_) => self.zone = Some(self.zone()?),
+                Item::Optional(items) => {
+                    let mut attempt = self.clone();
+                    if attempt.read(items).is_some() {
+                        *self = attempt;
+                    }
+                }
+            }
+        }
+        Some(())
+    }
+
+    fn number(&mut self, letter: char, min: usize, max: usize, reserved: usize) -> Option<()> {
+        let sign = if letter == 'u' && self.eat("-") { -1 } else { 1 };
+        let digits = self.rest.bytes().take(40).take_while(u8::is_ascii_digit).count();
+        let width = match self.is_lenient && reserved == 0 {
+            true => digits.min(18),
+            false => digits.saturating_sub(reserved).clamp(min, max),
+        };
+        let (number, rest) = self.rest.split_at_checked(width).filter(|_| width <= digits)?;
+        let number: i64 = number.parse().ok()?;
+        let value = match letter {
+            'S' => number.checked_mul(10i64.pow(9 - min as u32))?,
+            'y' | 'u' | 'Y' if max == 2 && width == 2 => 2000 + number,
+            // Java wants a sign before a year that is longer than its field.
+            'y' | 'u' | 'Y' if min >= 4 && width > min && !self.is_lenient => return None,
+            _ => sign * number,
+        };
+        self.fields.push((letter, value));
+        self.rest = rest;
+        Some(())
+    }
+
+    fn offset(&mut self, letter: char, count: usize) -> Option<i64> {
+        let is_named = letter == 'O' || (letter, count) == ('Z', 4);
+        if is_named && !self.eat("GMT") {
+            return None;
+        }
+        let knows_z = letter == 'X' || (letter, count) == ('Z', 5);
+        if is_named && !self.rest.starts_with(['+', '-']) || knows_z && self.eat("Z") {
+            return Some(0);
+        }
+        let shapes: &[&str] = match (letter, count) {
+            _ if is_named => &["+00:00", "+0:00", "+00", "+0"],
+            (_, 5) => &["+00:00:00", "+00:00"],
+            (_, 4) => &["+000000", "+0000"],
+            ('Z', _) | (_, 2) => &["+0000"],
+            (_, 3) => &["+00:00"],
+            _ => &["+0000", "+00"],
+        };
+        let fits = |(shape, byte): (u8, u8)| {
+            shape == b'+' || shape == byte || shape == b'0' && byte.is_ascii_digit()
+        };
+        let (text, rest) = shapes.iter().find_map(|shape| {
+            self.rest
+                .split_at_checked(shape.len())
+                .filter(|(text, _)| shape.bytes().zip(text.bytes()).all(fits))
+        })?;
+        self.rest = rest;
+        parse_offset(&if text.find(':') == Some(2) {
+            format!("{}0{}", &text[..1], &text[1..])
+        } else {
+            text.to_owned()
+        })
+    }
+
+    fn zone(&mut self) -> Option<Zone> {
+        let is_part = |byte: &u8| byte.is_ascii_alphanumeric() || b"/_+-:".contains(byte);
+        let longest = self.rest.bytes().take(40).take_while(is_part).count();
+        let (zone, rest) = (1..=longest).rev().find_map(|length| {
+            let (id, rest) = self.rest.split_at(length);
+            let region =
+                ABBREVIATIONS.iter().find(|(names, _)| names.contains(&id.to_ascii_uppercase().as_str()));
+            Some((Zone::parse(region.map_or(id, |(_, region)| region)).ok()?, rest))
+        })?;
+        self.rest = rest;
+        Some(zone)
+    }
+
+    /// The first field with one of the letters; `Err` if it is out of its range.
+    fn get(&self, letters: &str, low: i64, high: i64) -> Result<Option<i64>, ()> {
+        let value = self.fields.iter().find(|(letter, _)| letters.contains(*letter)).map(|(_, value)| *value);
+        let range = if self.is_lenient { low.min(0)..=high.max(9999) } else { low..=high };
+        if value.is_none_or(|value| range.contains(&value)) { Ok(value) } else { Err(()) }
+    }
+
+    fn days(&self) -> Result<i64, ()> {
+        let year = self.get("yuY", -999_999, 999_999)?.unwrap_or(1970);
+        let year = if self.get("G", 1, 2)? == Some(1) { 1 - year } else { year };
+        if let Some(day) = self.get("D", 1, days_of(year + 1, 1, 1) - days_of(year, 1, 1))? {
+            return Ok(days_of(year, 1, day));
+        }
+        let (month, day) = (self.get("ML", 1, 12)?.unwrap_or(1), self.get("d", 1, 31)?.unwrap_or(1));
+        // Java's default rules read the 31st of a shorter month as its last day.
+        Ok(days_of(year, month, if self.is_lenient { day } else { day.min(month_length(year, month)) }))
+    }
+
+    fn time(&self) -> Result<i64, ()> {
+        if let Some(millis) =
+            self.get("A", 0, DAY - 1)?.or(self.get("N", 0, DAY * 1_000_000 - 1)?.map(|n| n / 1_000_000))
+        {
+            return Ok(millis);
+        }
+        let half = self.get("a", 1, 2)?.map_or(0, |half| (half - 1) * 12);
+        let of_half = self.get("h", 0, 12)?.or(self.get("K", 0, 11)?).map_or(0, |hour| hour % 12);
+        let hour =
+            self.get("H", 0, 24)?.or(self.get("k", 0, 24)?.map(|hour| hour % 24)).unwrap_or(half + of_half);
+        let seconds =
+            hour * 3600 + self.get("m", 0, 59)?.unwrap_or(0) * 60 + self.get("s", 0, 59)?.unwrap_or(0);
+        let millis = seconds * 1000 + self.get("Sn", 0, 999_999_999)?.unwrap_or(0) / 1_000_000;
+        if millis <= DAY || self.is_lenient { Ok(millis) } else { Err(()) }
+    }
+
+    fn has(&self, letters: &str) -> bool {
+        self.fields.iter().any(|(letter, _)| letters.contains(*letter))
+    }
+
+    fn instant(&self, default: &Zone) -> Option<i64> {
+        let (days, time) = (self.days().ok()?, self.time().ok()?);
+        let is_whole_date = self.has("yu") && self.has("dD") && !self.is_lenient;
+        let contradicts =
+            |(letter, value): &(char, i64)| "Eec".contains(*letter) && field('E', days * DAY) != *value;
+        if is_whole_date && self.fields.iter().any(contradicts) {
+            return None;
+        }
+        let local = days * DAY + time;
+        Some(
+            self.offset.map_or_else(
+                || self.zone.as_ref().unwrap_or(default).instant_of(local),
+                |offset| local - offset,
+            ),
+        )
+    }
+}
+
+impl TimePattern {
+    /// The milliseconds since 1970; fields that the pattern lacks are those of 1970-01-01T00:00Z.
+    ///
+    /// # Errors
+    /// If the text does not fit the pattern, or a field is out of its range.
+    pub fn parse_millis(&self, text: &str) -> Result<i64, EvalError> {
+        self.parse(text, &Zone::utc(), false)
+    }
+
+    /// Reads an instant in `zone`, unless the text has its own. A lenient reading also ignores text at the end.
+    pub(crate) fn parse(&self, text: &str, zone: &Zone, is_lenient: bool) -> Result<i64, EvalError> {
+        let mut reader = Reader { rest: text, fields: Vec::new(), offset: None, zone: None, is_lenient };
+        let read = reader.read(&self.items).filter(|()| is_lenient || reader.rest.is_empty());
+        read.and_then(|()| reader.instant(zone)).ok_or_else(|| {
+            EvalError::new(format!("{} does not fit the pattern {}.", excerpt(text), excerpt(&self.text)))
+        })
+    }
+
+    /// Whether the pattern has a field of this unit outside of its optional sections.
+    pub(crate) fn needs(&self, unit: Unit) -> bool {
+        self.items.iter().any(|item| item.unit() == Some(unit))
+    }
+}

@@ -1,0 +1,97 @@
+//! Time zones by Java's ids. Their rules are compiled in, so that every node computes the same.
+
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+
+use super::DAY;
+use super::iso::fixed;
+use crate::EvalError;
+use crate::error::excerpt;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Zone {
+    pub id: String,
+    rules: Rules,
+}
+
+#[derive(Clone, Debug)]
+enum Rules {
+    /// Milliseconds ahead of UTC.
+    Fixed(i64),
+    Region(TimeZone),
+}
+
+/// The milliseconds of `Z`, `+2`, `+02`, `+0230`, `-02:30` or `+02:30:15`.
+pub(super) fn parse_offset(text: &str) -> Option<i64> {
+    let (sign, digits) = match text.split_at_checked(1)? {
+        ("Z" | "z", "") => return Some(0),
+        ("+", digits) => (1000, digits),
+        ("-", digits) => (-1000, digits),
+        _ => return None,
+    };
+    let digits = if digits.len() == 1 { format!("0{digits}") } else { digits.replace(':', "") };
+    let all = fixed(&format!("{digits:0<6}"), 6, 180_001).filter(|_| matches!(digits.len(), 2 | 4 | 6))?;
+    let (hours, minutes, seconds) = (all / 10_000, all / 100 % 100, all % 100);
+    (minutes < 60 && seconds < 60).then_some(sign * (hours * 3600 + minutes * 60 + seconds))
+}
+
+/// `+02:00`, with the seconds only if there are any.
+pub(super) fn format_offset(millis: i64) -> String {
+    let (sign, all) = (if millis < 0 { '-' } else { '+' }, millis.abs() / 1000);
+    let seconds = if all % 60 == 0 { String::new() } else { format!(":{:02}", all % 60) };
+    format!("{sign}{:02}:{:02}{seconds}", all / 3600, all / 60 % 60)
+}
+
+/// The rules are known from year -9999 to 9999.
+fn instant(millis: i64) -> Timestamp {
+    Timestamp::from_second(millis.div_euclid(1000)).unwrap_or(if millis < 0 {
+        Timestamp::MIN
+    } else {
+        Timestamp::MAX
+    })
+}
+
+impl Zone {
+    pub fn utc() -> Self {
+        Self { id: "GMT".to_owned(), rules: Rules::Fixed(0) }
+    }
+
+    /// Reads `Europe/Paris`, `UTC`, `+02:00` or `GMT+2`.
+    pub fn parse(id: &str) -> Result<Self, EvalError> {
+        let rest = ["UTC", "GMT", "UT"].iter().find_map(|prefix| id.strip_prefix(prefix)).unwrap_or(id);
+        let prefix = &id[..id.len() - rest.len()];
+        let (id, rules) =
+            match if rest.is_empty() && !prefix.is_empty() { Some(0) } else { parse_offset(rest) } {
+                Some(0) => (if prefix.is_empty() { "Z" } else { prefix }.to_owned(), Rules::Fixed(0)),
+                Some(offset) => (format!("{prefix}{}", format_offset(offset)), Rules::Fixed(offset)),
+                None => match TimeZone::get(id) {
+                    Ok(zone) if !zone.is_unknown() => (id.to_owned(), Rules::Region(zone)),
+                    _ => return Err(EvalError::new(format!("Unknown time zone {}.", excerpt(id)))),
+                },
+            };
+        Ok(Self { id, rules })
+    }
+
+    /// How many milliseconds the zone is ahead of UTC at an instant.
+    pub fn offset_at(&self, millis: i64) -> i64 {
+        match &self.rules {
+            Rules::Fixed(offset) => *offset,
+            Rules::Region(zone) => i64::from(zone.to_offset(instant(millis)).seconds()) * 1000,
+        }
+    }
+
+    /// The instant of a local time. Like Java, it takes the first of two, and moves a skipped time forward.
+    pub(super) fn instant_of(&self, local: i64) -> i64 {
+        let (before, after) = (self.offset_at(local - DAY), self.offset_at(local + DAY));
+        let is_valid = |offset: i64| self.offset_at(local - offset) == offset;
+        local - if is_valid(before) || !is_valid(after) { before } else { after }
+    }
+
+    /// Such as `CEST`.
+    pub(super) fn abbreviation(&self, millis: i64) -> String {
+        match &self.rules {
+            Rules::Fixed(_) => self.id.clone(),
+            Rules::Region(zone) => zone.to_offset_info(instant(millis)).abbreviation().to_owned(),
+        }
+    }
+}
