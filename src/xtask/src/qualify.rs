@@ -112,6 +112,16 @@ const SECTIONS: &[Section] = &[
         command: &["tests/registry/serializers/run.py"],
     },
     Section {
+        name: "connect-seeds",
+        shows: "three Connect workers on failing brokers lose no record, and an exactly-once source repeats none",
+        command: &["cargo", "campaign", "connect", "--seeds", "300"],
+    },
+    Section {
+        name: "connect-stock",
+        shows: "Connect answers as Apache Kafka's worker does, each continues the other's connectors, and it runs beside Kafka's broker",
+        command: &["tests/connect/stock.py"],
+    },
+    Section {
         name: "seeds",
         shows: "1,000 seeds pass, and reach the expected events often enough",
         command: &["cargo", "campaign", "run", "--seeds", "1000", "--floors"],
