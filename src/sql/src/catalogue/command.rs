@@ -1,0 +1,69 @@
+//! An entry of the statements log, in the JSON of ksqlDB's command topic.
+
+use milena_sql_core::ast::{SourceKind, Statement};
+use serde_json::{Value, json};
+
+use super::kind_name;
+use crate::settings::{Properties, properties_of};
+
+/// A statement with everything that its effect depends on.
+#[derive(Clone, Debug, Default)]
+pub struct Command {
+    /// Variables are replaced, and columns from the registry are written out.
+    pub statement: String,
+    pub properties: Properties,
+    /// Topics, partitions and offsets where a new query starts, unless that is at the beginning.
+    pub start_offsets: Vec<(String, i32, i64)>,
+    /// The id that ksqlDB gave the query, if ksqlDB wrote the entry.
+    pub foreign_query_id: Option<String>,
+}
+
+impl Command {
+    pub fn encode(&self) -> String {
+        let command = json!({
+            "statement": self.statement,
+            "streamsProperties": self.properties,
+            "originalProperties": {},
+            "startOffsets": self.start_offsets,
+        });
+        command.to_string()
+    }
+
+    pub fn decode(bytes: &[u8]) -> Option<Command> {
+        let mut json: Value = serde_json::from_slice(bytes).ok()?;
+        let mut properties = properties_of(&json["originalProperties"]);
+        properties.retain(|key, _| key.starts_with("ksql.persistence.default.format."));
+        properties.extend(properties_of(&json["streamsProperties"]));
+        Some(Command {
+            statement: json["statement"].as_str()?.to_owned(),
+            properties,
+            foreign_query_id: json["plan"]["queryPlan"]["queryId"].as_str().map(str::to_owned),
+            start_offsets: serde_json::from_value(json["startOffsets"].take()).unwrap_or_default(),
+        })
+    }
+}
+
+/// ksqlDB's id of a command, such as ``stream/`ORDERS`/create``. `None` if the statement does not go into the log.
+pub fn command_id(statement: &Statement) -> Option<String> {
+    let source = |kind, name: &str, action| format!("{}/`{name}`/{action}", kind_name(kind).to_lowercase());
+    let control = |action, query: &Option<_>| {
+        format!(
+            "{action}/{}/execute",
+            query.as_ref().map_or("ALL", |it: &milena_sql_core::ast::Name| &it.text)
+        )
+    };
+    Some(match statement {
+        Statement::CreateSource(it) => source(it.kind, &it.name.text, "create"),
+        Statement::CreateAs(it) => source(it.kind, &it.name.text, "create"),
+        Statement::InsertInto { target, .. } => source(SourceKind::Stream, &target.text, "create"),
+        Statement::DropSource { kind, name, .. } => source(*kind, &name.text, "drop"),
+        Statement::AlterSource { kind, name, .. } => source(*kind, &name.text, "alter"),
+        Statement::CreateType { name, .. } => format!("type/{}/create", name.text),
+        Statement::DropType { name, .. } => format!("type/{}/drop", name.text),
+        Statement::Terminate(query) => control("terminate", query),
+        Statement::Pause(query) => control("pause", query),
+        Statement::Resume(query) => control("resume", query),
+        Statement::AlterSystem { name, .. } => format!("cluster/{name}/alter"),
+        _ => return None,
+    })
+}

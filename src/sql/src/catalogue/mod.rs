@@ -1,0 +1,363 @@
+//! The streams, tables, types and persistent queries. Pure: applying the same commands gives every server the same
+//! catalogue, and the same verdict on each command.
+
+mod command;
+pub mod define;
+mod source;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+pub use command::{Command, command_id};
+use milena_sql_core::ast::{
+    ColumnDefinition, ColumnRole, CreateAs, Name, Property, Query, SourceKind, Statement,
+};
+use milena_sql_core::{Context, SqlError, SqlType, common_type, parse};
+pub use source::{KeyWindow, PSEUDO_COLUMNS, Source, SourceColumn, kind_name};
+
+use crate::error::{Result, refuse};
+use crate::plan::{Plan, Purpose};
+use crate::settings::Properties;
+
+const QUERY_ID_MAX: usize = 120;
+
+/// A persistent query.
+#[derive(Clone)]
+pub struct Persistent {
+    pub id: String,
+    /// The place of its command in the log. It changes when the query is replaced.
+    pub sequence: i64,
+    pub command: Command,
+    pub plan: Arc<Plan>,
+    pub sink: Arc<Source>,
+    /// `INSERT INTO`, as opposed to the query that created its sink.
+    pub is_insert: bool,
+    pub is_paused: bool,
+}
+
+/// What a command did.
+#[derive(Clone, Debug, Default)]
+pub struct Applied {
+    pub message: String,
+    pub query_id: Option<String>,
+    /// `IF NOT EXISTS` or `IF EXISTS` made it do nothing.
+    pub is_skipped: bool,
+}
+
+fn done(message: impl Into<String>) -> Result<Applied> {
+    Ok(Applied { message: message.into(), ..Applied::default() })
+}
+
+fn skipped(message: String) -> Result<Applied> {
+    Ok(Applied { message, query_id: None, is_skipped: true })
+}
+
+fn title(kind: SourceKind) -> &'static str {
+    if kind == SourceKind::Stream { "Stream" } else { "Table" }
+}
+
+#[derive(Clone, Default)]
+pub struct Catalogue {
+    pub sources: BTreeMap<String, Arc<Source>>,
+    pub types: BTreeMap<String, SqlType>,
+    pub queries: BTreeMap<String, Arc<Persistent>>,
+    /// What `ALTER SYSTEM` has set.
+    pub system: Properties,
+}
+
+impl Catalogue {
+    pub fn source(&self, name: &Name) -> Result<Arc<Source>> {
+        self.sources.get(&name.text).cloned().ok_or_else(|| {
+            let error = SqlError::new(name.at, format!("{} does not exist.", name.text));
+            error.suggest(&name.text, self.sources.keys().map(String::as_str)).into()
+        })
+    }
+
+    fn source_of_kind(&self, name: &Name, kind: SourceKind) -> Result<Arc<Source>> {
+        let source = self.source(name)?;
+        if source.kind != kind {
+            refuse!(name.at; "{} is a {}, not a {}.", name.text, kind_name(source.kind), kind_name(kind));
+        }
+        Ok(source)
+    }
+
+    pub fn query(&self, name: &Name) -> Result<Arc<Persistent>> {
+        let found = self.queries.get(&name.text).or_else(|| self.queries.get(&name.text.to_uppercase()));
+        found.cloned().ok_or_else(|| {
+            let error = SqlError::new(name.at, format!("Unknown queryId: {}.", name.text));
+            error.suggest(&name.text, self.queries.keys().map(String::as_str)).into()
+        })
+    }
+
+    pub fn plan(&self, query: &Query, purpose: Purpose) -> Result<Plan> {
+        let relations = [&query.from].into_iter().chain(query.joins.iter().map(|join| &join.right));
+        Plan::new(query, relations.map(|it| self.source(&it.name)).collect::<Result<_>>()?, purpose)
+    }
+
+    pub fn readers<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a Arc<Persistent>> {
+        self.queries
+            .values()
+            .filter(move |query| query.plan.inputs.iter().any(|input| input.source.name == name))
+    }
+
+    pub fn writers<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a Arc<Persistent>> {
+        self.queries.values().filter(move |query| query.sink.name == name)
+    }
+
+    /// Applies the entry of the log at `sequence`. After an error nothing has changed.
+    pub fn replay(&mut self, command: &Command, sequence: i64) -> Result<Applied> {
+        let context = Context { types: self.types.clone(), ..Context::default() };
+        match &parse(&command.statement, &context)?[..] {
+            [only] => self.apply(&only.statement, command, sequence),
+            _ => refuse!("A command must have one statement."),
+        }
+    }
+
+    /// The same, for the parsed statement of `command`.
+    pub fn apply(&mut self, statement: &Statement, command: &Command, sequence: i64) -> Result<Applied> {
+        match statement {
+            Statement::CreateSource(create) => {
+                if let Some(skip) = self.skip_existing(&create.name, create.if_not_exists, create.or_replace)
+                {
+                    return skip;
+                }
+                let source = define::declared(create, &command.statement, &command.properties)?;
+                source.check()?;
+                self.check_upgrade(&source)?;
+                self.sources.insert(source.name.clone(), Arc::new(source));
+                done(format!("{} created", title(create.kind)))
+            }
+            Statement::CreateAs(create) => self.create_as(create, command, sequence),
+            Statement::InsertInto { target, properties, query } => {
+                self.insert_into(target, properties, query, command, sequence)
+            }
+            Statement::DropSource { name, if_exists: true, .. } if !self.sources.contains_key(&name.text) => {
+                skipped(format!("Source {name} does not exist."))
+            }
+            Statement::DropSource { kind, name, delete_topic, .. } => {
+                self.drop_source(*kind, name, *delete_topic)
+            }
+            Statement::AlterSource { kind, name, columns } => self.alter(*kind, name, columns),
+            Statement::CreateType { name, if_not_exists, .. } if self.types.contains_key(&name.text) => {
+                let message = format!(
+                    "Cannot register custom type '{}': a type with that name already exists.",
+                    name.text
+                );
+                if *if_not_exists { skipped(message) } else { refuse!(name.at; "{message}") }
+            }
+            Statement::CreateType { name, ty, .. } => {
+                self.types.insert(name.text.clone(), ty.clone());
+                done(format!("Registered custom type with name '{}' and SQL type {ty}", name.text))
+            }
+            Statement::DropType { name, if_exists } => match self.types.remove(&name.text) {
+                Some(_) => done(format!("Dropped type '{}'", name.text)),
+                None if *if_exists => skipped(format!("Type '{}' does not exist", name.text)),
+                None => refuse!(name.at; "Type {} does not exist.", name.text),
+            },
+            Statement::Terminate(query) => self.control(query.as_ref(), None, "terminated"),
+            Statement::Pause(query) => self.control(query.as_ref(), Some(true), "paused"),
+            Statement::Resume(query) => self.control(query.as_ref(), Some(false), "resumed"),
+            Statement::AlterSystem { name, value } => {
+                self.system.insert(crate::settings::check_property(name, value)?, value.clone());
+                done(format!("System property {name} was set to {value}."))
+            }
+            _ => refuse!("This statement does not belong in the command topic."),
+        }
+    }
+
+    /// `Some` if the name is taken and must not be replaced.
+    pub fn skip_existing(
+        &self,
+        name: &Name,
+        if_not_exists: bool,
+        or_replace: bool,
+    ) -> Option<Result<Applied>> {
+        let kind = title(self.sources.get(&name.text).filter(|_| !or_replace)?.kind).to_lowercase();
+        let message = format!("Cannot add '{}': A {kind} with the same name already exists.", name.text);
+        Some(if if_not_exists { skipped(message) } else { Err(SqlError::new(name.at, message).into()) })
+    }
+
+    /// Queries and clients rely on what a source has, so a replacement may only add value columns.
+    fn check_upgrade(&self, new: &Source) -> Result<()> {
+        let Some(old) = self.sources.get(&new.name) else { return Ok(()) };
+        let formats = |it: &Source| (it.key.format, it.value.format, it.window, it.value_part().is_bare());
+        let problem = if old.is_read_only || new.is_read_only {
+            "a SOURCE stream or table cannot be replaced"
+        } else if (old.kind, &old.topic, &old.timestamp) != (new.kind, &new.topic, &new.timestamp) {
+            "its kind, topic and timestamp column must stay the same"
+        } else if formats(old) != formats(new) {
+            "its formats and window must stay the same"
+        } else if old.key_part().fields != new.key_part().fields || !new.columns.starts_with(&old.columns) {
+            "columns can only be added at the end, and not to the key"
+        } else {
+            return Ok(());
+        };
+        refuse!("Cannot upgrade data source {}: {problem}.", new.name)
+    }
+
+    fn create_as(&mut self, create: &CreateAs, command: &Command, sequence: i64) -> Result<Applied> {
+        if let Some(skip) = self.skip_existing(&create.name, create.if_not_exists, create.or_replace) {
+            return skip;
+        }
+        let plan = self.plan(&create.query, Purpose::Persistent)?;
+        let sink = Arc::new(define::derived(create, &plan, &command.statement, &command.properties)?);
+        self.check_upgrade(&sink)?;
+        let (prefix, mut command) =
+            (if create.kind == SourceKind::Stream { "CSAS" } else { "CTAS" }, command.clone());
+        let id = match self.writers(&sink.name).find(|query| !query.is_insert) {
+            Some(old) if old.plan.state != plan.state => refuse!(
+                "Cannot replace the query {}: its sources, joins, window, GROUP BY and aggregates must stay the same.",
+                old.id
+            ),
+            Some(old) => {
+                command.start_offsets.clone_from(&old.command.start_offsets);
+                command.foreign_query_id.clone_from(&old.command.foreign_query_id);
+                old.id.clone()
+            }
+            None => {
+                let kept = sink
+                    .name
+                    .chars()
+                    .filter(|it| it.is_ascii_alphanumeric() || *it == '_')
+                    .take(QUERY_ID_MAX);
+                let own = format!("{prefix}_{}_{sequence}", String::from_iter(kept).to_uppercase());
+                command.foreign_query_id.clone().unwrap_or(own)
+            }
+        };
+        let plan = Arc::new(plan);
+        let query = Persistent {
+            id,
+            sequence,
+            command,
+            plan,
+            sink: sink.clone(),
+            is_insert: false,
+            is_paused: false,
+        };
+        let applied = self.add_query(query)?;
+        self.sources.insert(sink.name.clone(), sink);
+        Ok(applied)
+    }
+
+    fn insert_into(
+        &mut self,
+        target: &Name,
+        properties: &[Property],
+        query: &Query,
+        command: &Command,
+        sequence: i64,
+    ) -> Result<Applied> {
+        let (sink, plan) = (self.writable(target)?, Arc::new(self.plan(query, Purpose::Persistent)?));
+        if sink.kind != SourceKind::Stream || plan.kind != SourceKind::Stream {
+            refuse!(target.at; "INSERT INTO can only insert a stream into a stream.");
+        }
+        let mut wanted = sink.columns.clone();
+        wanted.sort_by_key(|column| column.role != ColumnRole::Key);
+        let (given, list) = (plan.sink_columns()?, |columns: &[SourceColumn]| {
+            let key = |it: &SourceColumn| if it.role == ColumnRole::Key { " KEY" } else { "" };
+            Vec::from_iter(columns.iter().map(|it| format!("`{}` {}{}", it.name, it.ty, key(it)))).join(", ")
+        });
+        let fits = |(from, to): (&SourceColumn, &SourceColumn)| {
+            (&from.name, &from.role) == (&to.name, &to.role)
+                && common_type(&from.ty, &to.ty).as_ref() == Some(&to.ty)
+        };
+        if given.len() != wanted.len() || !given.iter().zip(&wanted).all(fits) || plan.window != sink.window {
+            refuse!(target.at; "Incompatible schema between results and sink. Result schema is {}. Sink schema is {}.",
+                list(&given), list(&wanted));
+        }
+        let chosen = define::With::new(properties, "QUERY_ID")?.text("QUERY_ID").map(|id| id.to_uppercase());
+        let id =
+            command.foreign_query_id.clone().or(chosen).unwrap_or_else(|| format!("INSERTQUERY_{sequence}"));
+        let is_valid =
+            id.bytes().all(|it| it.is_ascii_alphanumeric() || it == b'_') && id.len() <= QUERY_ID_MAX;
+        let is_reserved = ["CSAS_", "CTAS_", "TRANSIENT_"].iter().any(|prefix| id.starts_with(prefix));
+        if !is_valid || is_reserved || id.is_empty() || self.queries.contains_key(&id) {
+            refuse!(
+                "Query ID '{id}' exists already, is reserved, or is not made of up to 120 letters, digits and '_'."
+            );
+        }
+        self.add_query(Persistent {
+            id,
+            sequence,
+            command: command.clone(),
+            plan,
+            sink,
+            is_insert: true,
+            is_paused: false,
+        })
+    }
+
+    fn add_query(&mut self, query: Persistent) -> Result<Applied> {
+        if query.plan.inputs.iter().any(|input| input.source.topic == query.sink.topic) {
+            refuse!("The query would read what it writes to the topic {}, without end.", query.sink.topic);
+        }
+        let id = query.id.clone();
+        self.queries.insert(id.clone(), Arc::new(query));
+        Ok(Applied { message: format!("Created query with ID {id}"), query_id: Some(id), is_skipped: false })
+    }
+
+    /// The target of an `INSERT`.
+    pub fn writable(&self, name: &Name) -> Result<Arc<Source>> {
+        let source = self.source(name)?;
+        if source.is_read_only {
+            refuse!(name.at; "Cannot insert into the read-only {} {}.", title(source.kind).to_lowercase(), name.text);
+        } else if crate::settings::is_internal(source.topic.as_str()) {
+            refuse!(name.at; "Cannot insert into the read-only topic {}.", source.topic);
+        } else if source
+            .columns
+            .iter()
+            .any(|it| matches!(it.role, ColumnRole::Headers | ColumnRole::Header(_)))
+        {
+            refuse!(name.at; "Cannot insert into {} because it has header columns.", name.text);
+        }
+        Ok(source)
+    }
+
+    fn drop_source(&mut self, kind: SourceKind, name: &Name, delete_topic: bool) -> Result<Applied> {
+        let source = self.source_of_kind(name, kind)?;
+        let inserts = self.writers(&name.text).filter(|query| query.is_insert);
+        let users = Vec::from_iter(self.readers(&name.text).chain(inserts).map(|query| query.id.as_str()));
+        let sharing =
+            self.sources.values().find(|other| other.topic == source.topic && other.name != source.name);
+        if !users.is_empty() {
+            refuse!(name.at; "Cannot drop {}. These queries read or write it: [{}]. Terminate them first.",
+                name.text, users.join(", "));
+        } else if delete_topic && (source.is_read_only || crate::settings::is_internal(source.topic.as_str()))
+        {
+            refuse!(name.at; "Cannot delete the topic of the read-only source {}.", name.text);
+        } else if let Some(other) = sharing.filter(|_| delete_topic) {
+            refuse!(name.at; "Refusing to delete the topic {}, since {} uses it too.", source.topic, other.name);
+        }
+        self.queries.retain(|_, query| query.sink.name != name.text);
+        self.sources.remove(&name.text);
+        done(format!("Source `{}` (topic: {}) was dropped.", name.text, source.topic))
+    }
+
+    fn alter(&mut self, kind: SourceKind, name: &Name, columns: &[ColumnDefinition]) -> Result<Applied> {
+        let mut source = Source::clone(&*self.source_of_kind(name, kind)?);
+        if self.writers(&name.text).any(|query| !query.is_insert) {
+            refuse!(name.at; "ALTER is not supported for what a query fills. Use CREATE OR REPLACE.");
+        }
+        for column in columns {
+            source.columns.push(define::column(kind, column)?);
+        }
+        source.check()?;
+        self.check_upgrade(&source)?;
+        self.sources.insert(name.text.clone(), Arc::new(source));
+        done(format!("{} {} altered.", title(kind), name.text))
+    }
+
+    /// Pauses or resumes one query or all, or with `None` removes them.
+    fn control(&mut self, name: Option<&Name>, is_paused: Option<bool>, verb: &str) -> Result<Applied> {
+        let chosen = name.map(|name| self.query(name)).transpose()?;
+        self.queries.retain(|id, query| match is_paused {
+            _ if chosen.as_ref().is_some_and(|chosen| chosen.id != *id) => true,
+            Some(is_paused) => {
+                Arc::make_mut(query).is_paused = is_paused;
+                true
+            }
+            None => false,
+        });
+        done(if name.is_some() { format!("Query {verb}.") } else { format!("All queries {verb}.") })
+    }
+}

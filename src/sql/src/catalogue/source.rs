@@ -1,0 +1,192 @@
+//! A stream or table: its columns, its topic and formats, and the layout of its rows.
+
+use milena_client::TopicName;
+use milena_sql_core::ast::{ColumnRole, SourceKind};
+use milena_sql_core::{Column, Field, SqlType, TimePattern};
+
+use crate::error::{Result, refuse};
+use crate::format::{Encoding, Part};
+
+/// A row starts with these: three always, and all five if the key has a window. The declared columns follow.
+pub const PSEUDO_COLUMNS: [&str; 5] = ["ROWTIME", "ROWPARTITION", "ROWOFFSET", "WINDOWSTART", "WINDOWEND"];
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SourceColumn {
+    pub name: String,
+    pub ty: SqlType,
+    /// Never `PrimaryKey`: that is `Key` in a table.
+    pub role: ColumnRole,
+}
+
+/// The window at the end of each key. Sizes are in milliseconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum KeyWindow {
+    Tumbling(i64),
+    Hopping(i64),
+    Session,
+}
+
+impl KeyWindow {
+    pub fn name(self) -> &'static str {
+        match self {
+            KeyWindow::Tumbling(_) => "TUMBLING",
+            KeyWindow::Hopping(_) => "HOPPING",
+            KeyWindow::Session => "SESSION",
+        }
+    }
+
+    pub fn size(self) -> Option<i64> {
+        if let KeyWindow::Tumbling(size) | KeyWindow::Hopping(size) = self { Some(size) } else { None }
+    }
+
+    /// The key without its window, and the start and end of that.
+    pub fn split(self, key: &[u8]) -> Option<(&[u8], [i64; 2])> {
+        let (key, start) = key.split_last_chunk().map(|(key, start)| (key, i64::from_be_bytes(*start)))?;
+        match self.size() {
+            Some(size) => Some((key, [start, start.saturating_add(size)])),
+            None => key.split_last_chunk().map(|(key, end)| (key, [start, i64::from_be_bytes(*end)])),
+        }
+    }
+
+    pub fn join(self, key: &[u8], [start, end]: [i64; 2]) -> Vec<u8> {
+        let end = end.to_be_bytes();
+        [key, if self == KeyWindow::Session { &end } else { &[] }, &start.to_be_bytes()].concat()
+    }
+}
+
+/// How the topic is created if it is missing.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TopicOptions {
+    pub partitions: Option<i32>,
+    pub replicas: Option<i16>,
+    pub retention_ms: Option<i64>,
+    pub cleanup_policy: Option<String>,
+}
+
+/// The column that gives records their time.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TimestampColumn {
+    pub name: String,
+    pub pattern: Option<String>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Source {
+    pub name: String,
+    pub kind: SourceKind,
+    pub topic: TopicName,
+    pub columns: Vec<SourceColumn>,
+    pub key: Encoding,
+    pub value: Encoding,
+    pub window: Option<KeyWindow>,
+    pub timestamp: Option<TimestampColumn>,
+    pub options: TopicOptions,
+    /// `CREATE SOURCE`: no statement writes to it.
+    pub is_read_only: bool,
+    /// It is a topic without a definition, whose columns match names in any case.
+    pub is_topic: bool,
+    pub statement: String,
+}
+
+pub fn kind_name(kind: SourceKind) -> &'static str {
+    if kind == SourceKind::Stream { "STREAM" } else { "TABLE" }
+}
+
+impl Source {
+    pub fn first_slot(&self) -> usize {
+        if self.window.is_some() { 5 } else { 3 }
+    }
+
+    pub fn width(&self) -> usize {
+        self.first_slot() + self.columns.len()
+    }
+
+    /// The columns with this role, and their places in a row.
+    pub fn with_role(&self, role: ColumnRole) -> impl Iterator<Item = (usize, &SourceColumn)> {
+        (self.first_slot()..).zip(&self.columns).filter(move |(_, column)| column.role == role)
+    }
+
+    pub fn slots(&self, role: ColumnRole) -> Vec<usize> {
+        self.with_role(role).map(|(slot, _)| slot).collect()
+    }
+
+    pub fn slot(&self, name: &str) -> Option<usize> {
+        self.columns.iter().position(|column| column.name == name).map(|at| self.first_slot() + at)
+    }
+
+    fn part(&self, role: ColumnRole, encoding: &Encoding) -> Part {
+        let is_key = role == ColumnRole::Key;
+        let fields = self.with_role(role).map(|(_, it)| Field { name: it.name.clone(), ty: it.ty.clone() });
+        Part { is_key, encoding: encoding.clone(), fields: fields.collect() }
+    }
+
+    pub fn key_part(&self) -> Part {
+        self.part(ColumnRole::Key, &self.key)
+    }
+
+    pub fn value_part(&self) -> Part {
+        self.part(ColumnRole::Value, &self.value)
+    }
+
+    /// All columns of a row, for a query that calls the source `alias`.
+    pub fn scope_columns(&self, alias: &str) -> Vec<Column> {
+        let pseudo = PSEUDO_COLUMNS[..self.first_slot()].iter().map(|name| {
+            Column::new(*name, if *name == "ROWPARTITION" { SqlType::Int } else { SqlType::BigInt }).pseudo()
+        });
+        let declared = self.columns.iter().map(|column| Column::new(&column.name, column.ty.clone()));
+        pseudo.chain(declared).map(|column| column.of(alias)).collect()
+    }
+
+    /// Fails unless the columns fit the formats and each other.
+    pub fn check(&self) -> Result<()> {
+        let (mut names, mut headers) = (std::collections::BTreeSet::new(), Vec::new());
+        let entry = SqlType::structure([("KEY", SqlType::String), ("VALUE", SqlType::Bytes)]);
+        for SourceColumn { name, ty, role } in &self.columns {
+            if PSEUDO_COLUMNS.contains(&name.as_str()) {
+                refuse!(
+                    "'{name}' is a reserved column name. Remove the column, or give it another name with AS."
+                );
+            } else if !names.insert(name) {
+                refuse!("Duplicate column name: {name}. Give one of them another name with AS.");
+            }
+            let expected = match role {
+                ColumnRole::Headers => SqlType::array(entry.clone()),
+                ColumnRole::Header(_) => SqlType::Bytes,
+                _ => continue,
+            };
+            let all = ColumnRole::Headers;
+            if *ty != expected {
+                refuse!("Invalid type for the header column {name}: expected {expected}.");
+            } else if headers.iter().any(|other| *other == role || *other == &all || *role == all) {
+                refuse!("The column {name} repeats headers that another column has.");
+            }
+            headers.push(role);
+        }
+        if self.kind == SourceKind::Table && self.slots(ColumnRole::Key).is_empty() {
+            refuse!("Tables require a PRIMARY KEY. Please define the PRIMARY KEY of {}.", self.name);
+        } else if self.window.is_some() && self.slots(ColumnRole::Key).is_empty() {
+            refuse!("Windowed sources require a key column.");
+        }
+        self.key_part().check()?;
+        self.value_part().check()?;
+        self.timestamp_slot().map(drop)
+    }
+
+    /// The place of the timestamp column in a row, and the pattern for its text.
+    pub fn timestamp_slot(&self) -> Result<Option<(usize, Option<TimePattern>)>> {
+        let Some(TimestampColumn { name, pattern }) = &self.timestamp else { return Ok(None) };
+        let Some(slot) = self.slot(name) else {
+            refuse!("The TIMESTAMP column set in the WITH clause does not exist in the schema: '{name}'.");
+        };
+        match (&self.columns[slot - self.first_slot()].ty, pattern) {
+            (SqlType::BigInt | SqlType::Timestamp, None) => Ok(Some((slot, None))),
+            (SqlType::String, Some(pattern)) => match TimePattern::new(pattern) {
+                Ok(pattern) => Ok(Some((slot, Some(pattern)))),
+                Err(error) => refuse!("Invalid TIMESTAMP_FORMAT: {error}"),
+            },
+            _ => refuse!(
+                "The timestamp column {name} must be a BIGINT, a TIMESTAMP, or a STRING with a TIMESTAMP_FORMAT."
+            ),
+        }
+    }
+}

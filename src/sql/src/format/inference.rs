@@ -1,0 +1,47 @@
+//! What the conversions of schemas to SQL types share.
+
+use milena_sql_core::{MAX_PRECISION, SqlType};
+
+use super::json_read::Parsed;
+
+const DEPTH_MAX: usize = 40;
+const TYPES_MAX: usize = 20_000;
+
+/// Ends recursive schemas, and those that grow exponentially through references.
+#[derive(Default)]
+pub struct Inference {
+    types: usize,
+    /// Whether names stay as the schema has them, instead of in upper case.
+    keeps_case: bool,
+}
+
+impl Inference {
+    pub fn new(keeps_case: bool) -> Inference {
+        Inference { types: 0, keeps_case }
+    }
+
+    /// Counts one type, and returns the depth of its parts.
+    pub fn enter(&mut self, depth: usize) -> Parsed<usize> {
+        self.types += 1;
+        if depth >= DEPTH_MAX || self.types > TYPES_MAX {
+            return Err(format!(
+                "it is recursive, or has more than {DEPTH_MAX} levels or {TYPES_MAX} fields"
+            )
+            .into());
+        }
+        Ok(depth + 1)
+    }
+
+    pub fn name(&self, name: &str) -> String {
+        if self.keeps_case { name.to_owned() } else { name.to_uppercase() }
+    }
+}
+
+/// Connect's default precision is 64.
+pub fn decimal(precision: Option<u64>, scale: Option<u64>) -> Parsed<SqlType> {
+    let (precision, scale) = (precision.unwrap_or(64), scale.unwrap_or(0));
+    if !(1..=u64::from(MAX_PRECISION)).contains(&precision) || scale > precision {
+        return Err(format!("there is no DECIMAL({precision}, {scale})").into());
+    }
+    Ok(SqlType::Decimal { precision: precision as u32, scale: scale as u32 })
+}

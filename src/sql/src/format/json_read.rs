@@ -1,0 +1,374 @@
+//! Reads JSON as values of known types. Fields that nothing asks for are checked and skipped, without being copied.
+
+use std::borrow::Cow;
+
+use base64::prelude::{BASE64_STANDARD, Engine};
+use milena_sql_core::{Decimal, SqlType, Value, cast};
+
+const DEPTH_MAX: usize = 100;
+
+/// A field that is read, and its place in the row.
+#[derive(Clone, Debug)]
+pub struct Wanted {
+    pub name: String,
+    pub ty: SqlType,
+    pub slot: usize,
+}
+
+pub type Parsed<T> = Result<T, Box<str>>;
+
+/// A position in one JSON text.
+pub struct Parser<'a> {
+    bytes: &'a [u8],
+    at: usize,
+    depth: usize,
+    /// Avro's bytes are shown as one character each; all others in base64.
+    is_avro: bool,
+}
+
+impl<'a> Parser<'a> {
+    pub fn new(bytes: &'a [u8], is_avro: bool) -> Parser<'a> {
+        Parser { bytes, at: 0, depth: 0, is_avro }
+    }
+
+    #[cold]
+    fn expected<T>(&self, what: &str) -> Parsed<T> {
+        Err(format!("expected {what} at byte {} of the JSON text", self.at).into())
+    }
+
+    /// The next byte that is not white space; 0 at the end.
+    #[inline]
+    pub fn peek(&mut self) -> u8 {
+        loop {
+            match self.bytes.get(self.at) {
+                Some(b' ' | b'\n' | b'\t' | b'\r') => self.at += 1,
+                Some(byte) => return *byte,
+                None => return 0,
+            }
+        }
+    }
+
+    #[inline]
+    fn take(&mut self, byte: u8) -> bool {
+        let is_next = self.peek() == byte;
+        self.at += usize::from(is_next);
+        is_next
+    }
+
+    pub fn end(&mut self) -> Parsed<()> {
+        self.peek();
+        if self.at == self.bytes.len() { Ok(()) } else { self.expected("the end") }
+    }
+
+    /// Advances to the next quote or backslash, eight bytes at a time.
+    #[inline]
+    fn skip_plain(&mut self) {
+        const ONES: u64 = u64::MAX / 255;
+        while let Some(chunk) = self.bytes.get(self.at..).and_then(<[u8]>::first_chunk) {
+            let word = u64::from_le_bytes(*chunk);
+            let zero_bytes = |word: u64| word.wrapping_sub(ONES) & !word & (ONES << 7);
+            let found = zero_bytes(word ^ (ONES * 0x22)) | zero_bytes(word ^ (ONES * 0x5c));
+            if found != 0 {
+                self.at += found.trailing_zeros() as usize / 8;
+                return;
+            }
+            self.at += 8;
+        }
+        while self.bytes.get(self.at).is_some_and(|byte| !matches!(byte, b'"' | b'\\')) {
+            self.at += 1;
+        }
+    }
+
+    /// Passes a string, and tells whether it has escapes.
+    #[inline]
+    fn skip_string(&mut self) -> Parsed<bool> {
+        let mut has_escapes = false;
+        self.at += 1;
+        loop {
+            self.skip_plain();
+            match self.bytes.get(self.at) {
+                Some(b'"') => break,
+                Some(_) => (self.at, has_escapes) = ((self.at + 2).min(self.bytes.len()), true),
+                None => return self.expected("the end of a string"),
+            }
+        }
+        self.at += 1;
+        Ok(has_escapes)
+    }
+
+    #[inline]
+    fn string(&mut self) -> Parsed<Cow<'a, [u8]>> {
+        if self.peek() != b'"' {
+            return self.expected("a string");
+        }
+        let start = self.at;
+        if !self.skip_string()? {
+            return Ok(Cow::Borrowed(&self.bytes[start + 1..self.at - 1]));
+        }
+        let text = serde_json::from_slice::<String>(&self.bytes[start..self.at]);
+        text.map(|text| Cow::Owned(text.into_bytes())).or_else(|_| self.expected("a valid string"))
+    }
+
+    /// A number, `true`, `false` or `null`.
+    #[inline]
+    fn word(&mut self) -> Parsed<&'a [u8]> {
+        let rest = &self.bytes[self.at..];
+        let length = match rest {
+            [b't', b'r', b'u', b'e', ..] | [b'n', b'u', b'l', b'l', ..] => 4,
+            [b'f', b'a', b'l', b's', b'e', ..] => 5,
+            [b'-', b'0'..=b'9', ..] | [b'0'..=b'9', ..] => {
+                let is_part = |byte: &u8| matches!(byte, b'0'..=b'9' | b'-' | b'+' | b'.' | b'e' | b'E');
+                rest.iter().position(|byte| !is_part(byte)).unwrap_or(rest.len())
+            }
+            _ => return self.expected("a value"),
+        };
+        self.at += length;
+        Ok(&rest[..length])
+    }
+
+    #[inline]
+    fn items(&mut self, [open, close]: [u8; 2], mut item: impl FnMut(&mut Self) -> Parsed<()>) -> Parsed<()> {
+        if !self.take(open) {
+            return self.expected(if open == b'{' { "an object" } else { "an array" });
+        }
+        self.depth += 1;
+        if self.depth > DEPTH_MAX {
+            return self.expected("at most 100 levels of nesting");
+        }
+        if !self.take(close) {
+            loop {
+                item(self)?;
+                if !self.take(b',') {
+                    break;
+                }
+            }
+            if !self.take(close) {
+                return self.expected("a comma or a closing bracket");
+            }
+        }
+        self.depth -= 1;
+        Ok(())
+    }
+
+    pub fn array(&mut self, item: impl FnMut(&mut Self) -> Parsed<()>) -> Parsed<()> {
+        self.items(*b"[]", item)
+    }
+
+    /// Calls `field` with each name; it must read or skip the value.
+    #[inline]
+    pub fn object(&mut self, mut field: impl FnMut(&mut Self, &[u8]) -> Parsed<()>) -> Parsed<()> {
+        self.items(*b"{}", |parser| {
+            let name = parser.string()?;
+            if parser.take(b':') { field(parser, &name) } else { parser.expected("a colon") }
+        })
+    }
+
+    #[inline]
+    pub fn skip(&mut self) -> Parsed<()> {
+        match self.peek() {
+            b'"' => self.skip_string().map(drop),
+            b'{' | b'[' => self.skip_nested(),
+            _ => self.word().map(drop),
+        }
+    }
+
+    #[inline(never)]
+    fn skip_nested(&mut self) -> Parsed<()> {
+        if self.peek() == b'{' { self.object(|parser, _| parser.skip()) } else { self.array(Self::skip) }
+    }
+
+    /// The text of the next value.
+    pub fn raw(&mut self) -> Parsed<&'a [u8]> {
+        self.peek();
+        let start = self.at;
+        self.skip()?;
+        Ok(&self.bytes[start..self.at])
+    }
+
+    /// Reads an object into the slots of `row`, which are NULL. A name in another case counts if the exact one is missing.
+    pub fn fields(&mut self, wanted: &[Wanted], row: &mut [Value]) -> Parsed<()> {
+        self.object(|parser, name| {
+            let mut found = None;
+            for field in wanted.iter().filter(|field| field.name.len() == name.len()) {
+                if field.name.as_bytes() == name {
+                    found = Some(field);
+                    break;
+                } else if field.name.as_bytes().eq_ignore_ascii_case(name) && row[field.slot].is_null() {
+                    found = Some(field);
+                }
+            }
+            let Some(field) = found else { return parser.skip() };
+            row[field.slot] = parser.value(&field.ty).map_err(|why| format!("{}: {why}", field.name))?;
+            Ok(())
+        })
+    }
+
+    pub fn value(&mut self, ty: &SqlType) -> Parsed<Value> {
+        match (self.peek(), ty) {
+            (b'"', _) => {
+                let bytes = self.string()?;
+                let text = str::from_utf8(&bytes).or_else(|_| self.expected("UTF-8"))?;
+                from_text(text, ty, self.is_avro)
+            }
+            (b'{' | b'[', SqlType::String) => Ok(Value::string(compact(self.raw()?))),
+            (b'{', _) => self.object_value(ty),
+            (b'[', _) => self.array_value(ty),
+            _ => match (self.word()?, ty) {
+                (b"null", _) => Ok(Value::Null),
+                (word, SqlType::String) => Ok(Value::string(String::from_utf8_lossy(word))),
+                (word @ [b't' | b'f', ..], SqlType::Boolean | SqlType::Any) => {
+                    Ok(Value::Boolean(word[0] == b't'))
+                }
+                (word, _) => number(word, ty).ok_or_else(|| mismatch(&String::from_utf8_lossy(word), ty)),
+            },
+        }
+    }
+
+    fn array_value(&mut self, ty: &SqlType) -> Parsed<Value> {
+        let mut all = |element: &SqlType| {
+            let mut values = Vec::new();
+            self.array(|parser| parser.value(element).map(|value| values.push(value))).map(|()| values)
+        };
+        match ty {
+            SqlType::Any => all(ty).map(Value::array),
+            SqlType::Array(element) => all(element).map(Value::array),
+            // Connect writes most maps as arrays of entries
+            SqlType::Map(key, value) => {
+                let entry = SqlType::structure([("key", (**key).clone()), ("value", (**value).clone())]);
+                Ok(Value::map(all(&entry)?.iter().filter_map(|entry| match entry {
+                    Value::Struct(pair) => Some((pair[0].clone(), pair[1].clone())),
+                    _ => None,
+                })))
+            }
+            _ => Err(mismatch("an array", ty)),
+        }
+    }
+
+    fn structure(&mut self, fields: &[(&str, &SqlType)]) -> Parsed<Vec<Value>> {
+        let mut values = vec![Value::Null; fields.len()];
+        self.object(|parser, name| {
+            let exact = fields.iter().position(|field| field.0.as_bytes() == name);
+            let similar =
+                |at: &usize| fields[*at].0.as_bytes().eq_ignore_ascii_case(name) && values[*at].is_null();
+            let Some(at) = exact.or_else(|| (0..fields.len()).find(similar)) else { return parser.skip() };
+            values[at] = parser.value(fields[at].1).map_err(|why| format!("{}: {why}", fields[at].0))?;
+            Ok(())
+        })?;
+        Ok(values)
+    }
+
+    fn object_value(&mut self, ty: &SqlType) -> Parsed<Value> {
+        let (keys, values) = match ty {
+            SqlType::Struct(fields) => {
+                let fields = Vec::from_iter(fields.iter().map(|field| (&*field.name, &field.ty)));
+                return self.structure(&fields).map(Value::structure);
+            }
+            SqlType::Map(keys, values) => (&**keys, &**values),
+            SqlType::Any => (ty, ty),
+            _ => return self.message(ty)?.ok_or_else(|| mismatch("an object", ty)),
+        };
+        let mut entries = Vec::new();
+        self.object(|parser, name| {
+            entries.push((from_text(&String::from_utf8_lossy(name), keys, false)?, parser.value(values)?));
+            Ok(())
+        })?;
+        Ok(Value::map(entries))
+    }
+
+    /// The Protobuf messages that stand for dates, times and decimals.
+    fn message(&mut self, ty: &SqlType) -> Parsed<Option<Value>> {
+        let int = &SqlType::Int;
+        Ok(match ty {
+            SqlType::Date => {
+                let parts = self.structure(&[("year", int), ("month", int), ("day", int)])?;
+                let [year, month, day] = [0, 1, 2].map(|at| parts[at].as_i64().unwrap_or(0));
+                from_text(&format!("{year:04}-{month:02}-{day:02}"), ty, false).ok()
+            }
+            SqlType::Time => {
+                let parts =
+                    self.structure(&[("hours", int), ("minutes", int), ("seconds", int), ("nanos", int)])?;
+                let [hours, minutes, seconds, nanos] = [0, 1, 2, 3].map(|at| parts[at].as_i64().unwrap_or(0));
+                whole(((hours * 60 + minutes) * 60 + seconds) * 1000 + nanos / 1_000_000, ty)
+            }
+            SqlType::Decimal { .. } => {
+                match &self.structure(&[("value", &SqlType::Bytes), ("scale", int)])?[..] {
+                    [Value::Bytes(bytes), Value::Int(scale @ 0..=1000)] => {
+                        Decimal::from_be_bytes(bytes, scale.unsigned_abs())
+                            .and_then(|number| decimal(&number, ty))
+                    }
+                    _ => None,
+                }
+            }
+            _ => None,
+        })
+    }
+}
+
+#[cold]
+fn mismatch(what: &str, ty: &SqlType) -> Box<str> {
+    format!("cannot read {} as {}", what.chars().take(60).collect::<String>(), ty.to_plain_string()).into()
+}
+
+/// JSON without white space between its tokens.
+fn compact(json: &[u8]) -> String {
+    let (mut in_string, mut is_escaped) = (false, false);
+    let kept = json.iter().copied().filter(|byte| {
+        in_string ^= *byte == b'"' && !is_escaped;
+        is_escaped = *byte == b'\\' && !is_escaped;
+        in_string || !byte.is_ascii_whitespace()
+    });
+    String::from_utf8_lossy(&Vec::from_iter(kept)).into_owned()
+}
+
+/// ksqlDB does not round what it reads.
+fn decimal(number: &Decimal, ty: &SqlType) -> Option<Value> {
+    let SqlType::Decimal { precision, scale } = ty else { return None };
+    let fitted = Value::Decimal(number.fit(*precision, *scale).ok()?);
+    (fitted == Value::Decimal(number.clone())).then_some(fitted)
+}
+
+#[inline]
+fn whole(number: i64, ty: &SqlType) -> Option<Value> {
+    match ty {
+        SqlType::BigInt | SqlType::Any => Some(Value::BigInt(number)),
+        SqlType::Int => number.try_into().ok().map(Value::Int),
+        SqlType::Double => Some(Value::Double(number as f64)),
+        SqlType::Timestamp => Some(Value::Timestamp(number)),
+        SqlType::Date => number.try_into().ok().map(Value::Date),
+        SqlType::Time => (0..86_400_000).contains(&number).then_some(Value::Time(number as i32)),
+        _ => decimal(&Decimal::from_i64(number), ty),
+    }
+}
+
+#[inline]
+fn number(word: &[u8], ty: &SqlType) -> Option<Value> {
+    if (1..=18).contains(&word.len()) && word.iter().all(u8::is_ascii_digit) {
+        return whole(word.iter().fold(0, |sum, digit| sum * 10 + i64::from(digit - b'0')), ty);
+    }
+    let text = str::from_utf8(word).ok()?;
+    match (text.parse(), ty) {
+        (Ok(number), _) => whole(number, ty),
+        (_, SqlType::Double | SqlType::Any) => text.parse().ok().map(Value::Double),
+        (_, SqlType::Decimal { .. }) => decimal(&Decimal::parse(text)?, ty),
+        // as in ksqlDB, a fraction is cut off
+        _ => whole(text.parse().ok().filter(|number: &f64| number.abs() < 9e15)? as i64, ty),
+    }
+}
+
+/// Reads the content of a string, or a field of a delimited record.
+#[inline]
+pub fn from_text(text: &str, ty: &SqlType, is_avro: bool) -> Parsed<Value> {
+    let value = match ty {
+        SqlType::String | SqlType::Any => Some(Value::string(text)),
+        SqlType::Bytes if is_avro => Some(Value::Bytes(text.chars().map(|unit| unit as u8).collect())),
+        SqlType::Bytes => BASE64_STANDARD.decode(text).ok().map(|bytes| Value::Bytes(bytes.into())),
+        SqlType::Boolean => text.trim().to_ascii_lowercase().parse().ok().map(Value::Boolean),
+        SqlType::Int | SqlType::BigInt => text.trim().parse().ok().and_then(|number| whole(number, ty)),
+        _ if ty.is_time() => {
+            let as_number = text.parse().ok().and_then(|number| whole(number, ty));
+            as_number.or_else(|| cast(&Value::string(text), &SqlType::String, ty).ok())
+        }
+        _ => number(text.trim().as_bytes(), ty),
+    };
+    value.ok_or_else(|| mismatch(&format!("{text:?}"), ty))
+}

@@ -1,0 +1,216 @@
+//! The formats of keys and values: which columns fit them, and how they are read and written. Pure.
+
+mod avro;
+mod inference;
+pub mod json_read;
+mod json_schema;
+pub mod json_write;
+mod plain;
+mod protobuf;
+mod reader;
+mod writer;
+
+use milena_schema::Schema;
+use milena_sql_core::{Field, SqlType};
+pub use reader::{KnownSchemas, Reader, Unread, as_text};
+pub use writer::Writer;
+
+use crate::error::{Error, Result, refuse};
+
+/// `KEY_FORMAT` or `VALUE_FORMAT`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Format {
+    Json,
+    JsonSr,
+    Avro,
+    Protobuf,
+    ProtobufNoSr,
+    Delimited,
+    Kafka,
+    None,
+}
+
+impl Format {
+    pub const NAMES: [(&str, Format); 8] = [
+        ("JSON", Format::Json),
+        ("JSON_SR", Format::JsonSr),
+        ("AVRO", Format::Avro),
+        ("PROTOBUF", Format::Protobuf),
+        ("PROTOBUF_NOSR", Format::ProtobufNoSr),
+        ("DELIMITED", Format::Delimited),
+        ("KAFKA", Format::Kafka),
+        ("NONE", Format::None),
+    ];
+
+    pub fn parse(text: &str) -> Result<Format> {
+        match Format::NAMES.iter().find(|(name, _)| name.eq_ignore_ascii_case(text)) {
+            Some((_, format)) => Ok(*format),
+            None => refuse!(
+                "Unknown format: {text}. Expected one of {}.",
+                Format::NAMES.map(|it| it.0).join(", ")
+            ),
+        }
+    }
+
+    pub fn name(self) -> &'static str {
+        Format::NAMES.iter().find(|(_, format)| *format == self).map_or("", |(name, _)| name)
+    }
+
+    /// The type of its schemas, if it uses the registry.
+    pub fn in_registry(self) -> Option<milena_schema::Format> {
+        match self {
+            Format::JsonSr => Some(milena_schema::Format::Json),
+            Format::Avro => Some(milena_schema::Format::Avro),
+            Format::Protobuf => Some(milena_schema::Format::Protobuf),
+            _ => None,
+        }
+    }
+
+    pub fn of_schema(schema: &Schema) -> Format {
+        match schema.format() {
+            milena_schema::Format::Json => Format::JsonSr,
+            milena_schema::Format::Avro => Format::Avro,
+            milena_schema::Format::Protobuf => Format::Protobuf,
+        }
+    }
+
+    /// Whether a single column can be written without a record around it, and whether with one.
+    pub fn wrappings(self) -> [bool; 2] {
+        match self {
+            Format::Json | Format::JsonSr | Format::Avro => [true, true],
+            Format::Protobuf | Format::ProtobufNoSr => [false, true],
+            Format::Delimited | Format::Kafka | Format::None => [true, false],
+        }
+    }
+}
+
+/// The format of the key or the value of a source, with its options.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Encoding {
+    pub format: Format,
+    /// Whether a single column stands in a record, if the statement says so.
+    pub wraps: Option<bool>,
+    pub delimiter: char,
+    pub schema_name: Option<String>,
+    pub schema_id: Option<i32>,
+}
+
+impl Encoding {
+    pub fn new(format: Format) -> Encoding {
+        Encoding { format, wraps: None, delimiter: ',', schema_name: None, schema_id: None }
+    }
+}
+
+/// The key or the value of the records of a source.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Part {
+    pub is_key: bool,
+    pub encoding: Encoding,
+    pub fields: Vec<Field>,
+}
+
+impl Part {
+    pub fn name(&self) -> &'static str {
+        if self.is_key { "key" } else { "value" }
+    }
+
+    /// Whether a single column is written by itself. By default keys are, and values are not.
+    pub fn is_bare(&self) -> bool {
+        let [may_be_bare, may_wrap] = self.encoding.format.wrappings();
+        self.fields.len() == 1 && may_be_bare && !(may_wrap && self.encoding.wraps.unwrap_or(!self.is_key))
+    }
+
+    /// The type of what is written.
+    pub fn ty(&self) -> SqlType {
+        if self.is_bare() { self.fields[0].ty.clone() } else { SqlType::Struct(self.fields.clone().into()) }
+    }
+
+    /// Fails unless the format can hold the columns.
+    pub fn check(&self) -> Result<()> {
+        let (format, name, part) = (self.encoding.format, self.encoding.format.name(), self.name());
+        if self.encoding.wraps.is_some_and(|wraps| !format.wrappings()[usize::from(wraps)]) {
+            refuse!("Format '{name}' does not support this value of WRAP_SINGLE_VALUE.");
+        } else if self.encoding.wraps.is_some() && self.fields.len() != 1 {
+            refuse!("WRAP_SINGLE_VALUE is only valid for a single value column.");
+        } else if format == Format::None && !self.fields.is_empty() {
+            refuse!("The 'NONE' format can only be used when no {part} columns are defined.");
+        } else if format == Format::Kafka && self.fields.len() > 1 {
+            refuse!(
+                "The 'KAFKA' format only supports a single {part} column. Choose another format, such as JSON."
+            );
+        }
+        for Field { name: column, ty } in &self.fields {
+            let is_supported = match format {
+                Format::Kafka => plain::is_kafka_type(ty),
+                Format::Delimited => !matches!(ty, SqlType::Array(_) | SqlType::Map(..) | SqlType::Struct(_)),
+                Format::Protobuf | Format::ProtobufNoSr => true,
+                _ => !ty.contains(&|it| matches!(it, SqlType::Map(key, _) if **key != SqlType::String)),
+            };
+            if ty.contains(&|it| matches!(it, SqlType::Null | SqlType::Any)) {
+                refuse!("The type of the column {column} is unknown. Give it one with CAST(NULL AS type).");
+            } else if self.is_key && ty.contains(&|it| matches!(it, SqlType::Map(..))) {
+                refuse!("Map keys, including types that contain maps, are not supported: {column}.");
+            } else if !is_supported {
+                refuse!("The '{name}' format does not support the type {ty} of the {part} column {column}.");
+            }
+        }
+        Ok(())
+    }
+
+    /// The schema that ksqlDB would register for the columns; `None` if the format has no schemas.
+    pub fn schema(&self, source: &str) -> Result<Option<Schema>> {
+        use milena_schema::Format::{Avro, Json, Protobuf};
+        let name = self.encoding.schema_name.as_deref();
+        let unfit = |why: &dyn std::fmt::Display| {
+            Error::new(format!("The {} columns give no schema: {why}.", self.name()))
+        };
+        let (format, text) = match self.encoding.format {
+            _ if self.fields.is_empty() => return Ok(None),
+            Format::JsonSr => (Json, json_schema::schema_of(&self.ty()).to_string()),
+            Format::Avro => {
+                let record =
+                    if self.is_key { camel_case(source) + "Key" } else { "KsqlDataSourceSchema".into() };
+                let default = format!("io.confluent.ksql.avro_schemas.{record}");
+                (Avro, avro::schema_of(&self.ty(), name.unwrap_or(&default)).to_string())
+            }
+            Format::Protobuf | Format::ProtobufNoSr => {
+                (Protobuf, protobuf::schema_of(&self.fields, name).map_err(|why| unfit(&why))?)
+            }
+            _ => return Ok(None),
+        };
+        Schema::parse(format, &text, &[]).map(Some).map_err(|error| unfit(&error))
+    }
+}
+
+fn camel_case(name: &str) -> String {
+    let words =
+        name.split(|character: char| !character.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
+    let name = String::from_iter(words.map(|word| word[..1].to_uppercase() + &word[1..].to_lowercase()));
+    if name.starts_with(|first: char| first.is_ascii_digit()) { format!("_{name}") } else { name }
+}
+
+/// The Protobuf message with the full name `name`, or the first one, and the indexes that select it in a record.
+fn message(schema: &Schema, name: Option<&str>) -> Result<(prost_reflect::MessageDescriptor, Vec<u8>)> {
+    for index in 0..64 {
+        let indexes = if index == 0 { vec![0] } else { vec![2, index * 2] };
+        match schema.message(&mut &indexes[..]) {
+            Ok(found) if name.is_none_or(|name| name == found.full_name()) => return Ok((found, indexes)),
+            Ok(_) => {}
+            Err(_) => break,
+        }
+    }
+    refuse!("The schema has no message {}.", name.unwrap_or_default())
+}
+
+/// The SQL type of the records of `schema`. `name` selects a Protobuf message.
+pub fn infer(schema: &Schema, name: Option<&str>, keeps_case: bool) -> Result<SqlType> {
+    let inference = &mut inference::Inference::new(keeps_case);
+    let ty = match schema.format() {
+        milena_schema::Format::Avro => avro::Avro::new(schema).and_then(|avro| avro.sql_type(inference)),
+        milena_schema::Format::Json => json_schema::sql_type(schema.text(), inference),
+        milena_schema::Format::Protobuf => protobuf::sql_type(&message(schema, name)?.0, inference, 0),
+    };
+    ty.map_err(|why| {
+        Error::new(format!("The schema gives no columns: {why}. List the columns in the statement."))
+    })
+}

@@ -1,0 +1,163 @@
+//! Reads a key or value into the columns of a row.
+
+use std::collections::BTreeMap;
+
+use milena_client::Header;
+use milena_client::registry::RecordPart;
+use milena_schema::{Schema, SchemaId};
+use milena_sql_core::Value;
+
+use super::json_read::{Parser, Wanted, from_text};
+use super::{Format, Part, plain};
+use crate::error::Result;
+
+/// The schemas that a reader has fetched, or why the registry has none.
+pub type KnownSchemas = BTreeMap<SchemaId, Result<Schema, Box<str>>>;
+
+/// Why a record was not read.
+#[derive(Debug)]
+pub enum Unread {
+    /// It can be read once this schema is known.
+    NeedsSchema(SchemaId),
+    Invalid(Box<str>),
+}
+
+impl From<Box<str>> for Unread {
+    fn from(why: Box<str>) -> Unread {
+        Unread::Invalid(why)
+    }
+}
+
+fn invalid(why: impl ToString) -> Unread {
+    Unread::Invalid(why.to_string().into())
+}
+
+fn decode(known: &KnownSchemas, id: SchemaId, payload: &[u8]) -> Result<(String, bool), Unread> {
+    let schema = known.get(&id).ok_or(Unread::NeedsSchema(id))?.as_ref().map_err(invalid)?;
+    Ok((schema.decode(payload).map_err(invalid)?, schema.format() == milena_schema::Format::Avro))
+}
+
+/// Any key or value as text for people, with the name of its format.
+pub fn as_text(bytes: &[u8], known: &KnownSchemas) -> Result<(&'static str, String), Unread> {
+    if let Some((id, payload)) = SchemaId::split(bytes).filter(|(id, _)| matches!(id, SchemaId::Id(1..))) {
+        let format = known.get(&id).ok_or(Unread::NeedsSchema(id))?.as_ref().map(Format::of_schema);
+        if let (Ok(format), Ok((text, _))) = (format, decode(known, id, payload)) {
+            return Ok((format.name(), text));
+        }
+    }
+    let is_text = |text: &&str| !text.contains(|it: char| it.is_control() && !it.is_whitespace());
+    Ok(match (str::from_utf8(bytes).ok().filter(is_text), bytes.try_into(), bytes.try_into()) {
+        (Some(text), ..) if text.starts_with(['{', '[']) && Parser::new(bytes, false).skip().is_ok() => {
+            ("JSON", text.to_owned())
+        }
+        (Some(text), ..) => ("KAFKA_STRING", text.to_owned()),
+        (_, Ok(four), _) => ("KAFKA_INT", i32::from_be_bytes(four).to_string()),
+        (_, _, Ok(eight)) => ("KAFKA_BIGINT", i64::from_be_bytes(eight).to_string()),
+        _ => ("BYTES", bytes.escape_ascii().to_string()),
+    })
+}
+
+/// Reads some columns of a key or value.
+#[derive(Clone, Debug)]
+pub struct Reader {
+    part: Part,
+    is_bare: bool,
+    wanted: Vec<Wanted>,
+    /// For each wanted column, its position among all.
+    positions: Vec<usize>,
+    /// The schema of PROTOBUF_NOSR.
+    schema: Option<Schema>,
+}
+
+impl Reader {
+    /// `slots` has the place in the row for each column, or `None` if it is not read.
+    pub fn new(part: &Part, slots: impl IntoIterator<Item = Option<usize>>) -> Result<Reader> {
+        let wanted = part.fields.iter().zip(slots).enumerate().filter_map(|(position, (field, slot))| {
+            Some((position, Wanted { name: field.name.clone(), ty: field.ty.clone(), slot: slot? }))
+        });
+        let (positions, wanted) = wanted.unzip();
+        let schema = if part.encoding.format == Format::ProtobufNoSr { part.schema("")? } else { None };
+        Ok(Reader { part: part.clone(), is_bare: part.is_bare(), wanted, positions, schema })
+    }
+
+    /// Fills slots that are NULL. Returns false if the text is JSON's `null`.
+    #[inline]
+    pub fn read(
+        &self,
+        bytes: &[u8],
+        headers: &[Header],
+        known: &KnownSchemas,
+        row: &mut [Value],
+    ) -> Result<bool, Unread> {
+        match self.part.encoding.format {
+            _ if self.wanted.is_empty() => Ok(true),
+            // as in ksqlDB, both formats read JSON with and without a schema id
+            Format::Json | Format::JsonSr => {
+                self.read_json(SchemaId::split(bytes).map_or(bytes, |(_, payload)| payload), false, row)
+            }
+            _ => self.read_other(bytes, headers, known, row),
+        }
+    }
+
+    fn read_other(
+        &self,
+        bytes: &[u8],
+        headers: &[Header],
+        known: &KnownSchemas,
+        row: &mut [Value],
+    ) -> Result<bool, Unread> {
+        if let Some(schema) = &self.schema {
+            let json = schema.decode(&[&[0], bytes].concat()).map_err(invalid)?;
+            return self.read_json(json.as_bytes(), false, row);
+        }
+        match self.part.encoding.format {
+            Format::Kafka => row[self.wanted[0].slot] = plain::read_kafka(bytes, &self.wanted[0].ty)?,
+            // only a topic that is queried without a definition has a column of no format
+            Format::None => row[self.wanted[0].slot] = untyped(bytes, known)?,
+            Format::Delimited => {
+                let fields = plain::split(&String::from_utf8_lossy(bytes), self.part.encoding.delimiter)?;
+                if fields.len() != self.part.fields.len() {
+                    return Err(invalid(format!(
+                        "it has {} fields, not {}",
+                        fields.len(),
+                        self.part.fields.len()
+                    )));
+                }
+                for (wanted, text) in self.wanted.iter().zip(self.positions.iter().map(|at| &fields[*at])) {
+                    if !text.is_empty() {
+                        row[wanted.slot] = from_text(text, &wanted.ty, false)?;
+                    }
+                }
+            }
+            _ => {
+                let part = if self.part.is_key { RecordPart::Key } else { RecordPart::Value };
+                let (id, payload) =
+                    part.split(bytes, headers).ok_or_else(|| invalid("it has no schema id"))?;
+                let (json, is_avro) = decode(known, id, &payload)?;
+                return self.read_json(json.as_bytes(), is_avro, row);
+            }
+        }
+        Ok(true)
+    }
+
+    #[inline]
+    fn read_json(&self, json: &[u8], is_avro: bool, row: &mut [Value]) -> Result<bool, Unread> {
+        let mut parser = Parser::new(json, is_avro);
+        let first = parser.peek();
+        match first {
+            b'n' => parser.skip()?,
+            _ if self.is_bare => row[self.wanted[0].slot] = parser.value(&self.wanted[0].ty)?,
+            _ => parser.fields(&self.wanted, row)?,
+        }
+        parser.end()?;
+        Ok(first != b'n')
+    }
+}
+
+/// Text as it is; numbers and records with a schema as what they hold.
+fn untyped(bytes: &[u8], known: &KnownSchemas) -> Result<Value, Unread> {
+    Ok(match as_text(bytes, known)? {
+        ("KAFKA_STRING" | "JSON" | "BYTES", text) => Value::string(text),
+        (_, json) => Parser::new(json.as_bytes(), false).value(&milena_sql_core::SqlType::Any)?,
+    })
+}

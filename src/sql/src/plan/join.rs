@@ -1,0 +1,183 @@
+//! Plans `FROM` and `JOIN`: which joins are valid, which side gets new keys, and what the key of the result is.
+
+use std::sync::Arc;
+
+use milena_sql_core::ast::{
+    ColumnRole, Comparison, Expr, ExprKind, Join, JoinKind, Query, Relation, SourceKind,
+};
+use milena_sql_core::{BoundExpr, Column, ColumnNames, Scope};
+
+use super::keys::KeyCodec;
+use super::{Input, JoinStep, Plan, Rekey};
+use crate::catalogue::{KeyWindow, Source};
+use crate::error::{Result, refuse};
+
+const JOINS_MAX: usize = 32;
+
+fn alias(relation: &Relation) -> String {
+    relation.alias.as_ref().unwrap_or(&relation.name).text.clone()
+}
+
+fn key_exprs(input: &Input) -> Vec<Expr> {
+    input
+        .source
+        .with_role(ColumnRole::Key)
+        .map(|(_, it)| Expr::column(Some(&input.alias), &it.name))
+        .collect()
+}
+
+/// A plan that has only its inputs and joins, and the columns of its rows.
+pub fn join(query: &Query, sources: Vec<Arc<Source>>) -> Result<(Plan, Scope)> {
+    if query.joins.len() > JOINS_MAX {
+        refuse!(query.at; "A query can have at most {JOINS_MAX} joins.");
+    }
+    let source = sources[0].clone();
+    let first = Input { source: source.clone(), alias: alias(&query.from), offset: 0, rekey: None };
+    let mut columns = source.scope_columns(&first.alias);
+    let mut plan = Plan {
+        keys: key_exprs(&first).into_iter().map(|key| vec![key]).collect(),
+        inputs: vec![first],
+        joins: Vec::new(),
+        width: source.width(),
+        filter: None,
+        table_functions: Vec::new(),
+        grouping: None,
+        partition_by: None,
+        select: Vec::new(),
+        order_by: Vec::new(),
+        limit: query.limit,
+        kind: source.kind,
+        window: source.window,
+        codec: KeyCodec::Topic(source.key_part()),
+        state: source.name.clone(),
+        steps: vec![format!("SOURCE {} (topic {})", source.name, source.topic)],
+    };
+    if !query.joins.is_empty()
+        && source.kind == SourceKind::Table
+        && plan.codec.uses_registry()
+        && source.window.is_none()
+    {
+        let scope = Scope::new(columns.clone());
+        let exprs = plan.keys.iter().map(|key| scope.bind(&key[0])).collect::<Result<_, _>>()?;
+        plan.inputs[0].rekey = Some(Rekey { exprs, codec: KeyCodec::Internal });
+        plan.codec = KeyCodec::Internal;
+    }
+    let names = sources.iter().flat_map(|source| &source.columns).map(|column| column.name.as_str());
+    let key_name = ColumnNames::new(names).join_key();
+    for (join, source) in query.joins.iter().zip(&sources[1..]) {
+        let right =
+            Input { source: source.clone(), alias: alias(&join.right), offset: plan.width, rekey: None };
+        add(&mut plan, &mut columns, join, right, &key_name)?;
+    }
+    let scope = Scope::new(columns);
+    Ok((plan, if source.is_topic { scope.ignoring_case() } else { scope }))
+}
+
+/// The sides of the condition: that of the earlier inputs, then that of the new one, which starts at `offset`.
+fn sides<'a>(join: &'a Join, scope: &Scope, offset: usize) -> Result<[(&'a Expr, BoundExpr); 2]> {
+    let ExprKind::Compare { op: Comparison::Equal, left, right } = &join.on.kind else {
+        refuse!(join.on.at; "Unsupported join expression: only a single equality is supported.");
+    };
+    let mut sides = [(&**left, scope.bind(left)?), (&**right, scope.bind(right)?)];
+    sides.sort_by_key(|(_, bound)| bound.columns().first().copied());
+    let [(_, left), (_, right)] = &sides;
+    if left.columns().last().is_none_or(|last| *last >= offset)
+        || right.columns().first().is_none_or(|it| *it < offset)
+    {
+        refuse!(join.on.at; "One side of the join condition must use only {}, and the other only earlier sources.",
+            alias(&join.right));
+    } else if left.ty() != right.ty() {
+        refuse!(join.on.at; "Invalid join condition: types don't match: {} and {}. Use CAST.", left.ty(), right.ty());
+    }
+    Ok(sides)
+}
+
+fn check(plan: &Plan, join: &Join, right: &Input, [left_is_key, right_is_key]: [bool; 2]) -> Result<()> {
+    use SourceKind::{Stream, Table};
+    let (source, keeps_right) = (&right.source, matches!(join.kind, JoinKind::Right | JoinKind::Full));
+    let is_session = |window: Option<KeyWindow>| window.map(|it| it == KeyWindow::Session);
+    let problem = match (plan.kind, source.kind) {
+        _ if plan.inputs.iter().any(|it| it.alias == right.alias || it.source.topic == source.topic) => {
+            "A query cannot join two sources with the same topic or alias: self-joins are not supported"
+        }
+        (Table, Stream) => {
+            "Invalid join order: table-stream joins are not supported; only stream-table joins"
+        }
+        (Stream, Stream) if join.within.is_none() => {
+            "Stream-stream joins must have a WITHIN clause specified"
+        }
+        (_, Table) if join.within.is_some() => "A WITHIN clause is only valid in stream-stream joins",
+        (_, Table) if !right_is_key => {
+            "A join with a table must be on its primary key, which must have one column"
+        }
+        (Stream, Table) if keeps_right => "Stream-table joins must be INNER or LEFT joins",
+        (Table, Table) if keeps_right && !left_is_key => "Foreign-key joins must be INNER or LEFT joins",
+        _ if is_session(plan.window) != is_session(source.window) => {
+            "Sources can only be joined if neither has a window, or both have the same kind of window"
+        }
+        _ if plan.window.is_some() && !(left_is_key && right_is_key) => {
+            "Windowed sources must be joined on their keys"
+        }
+        _ => return Ok(()),
+    };
+    refuse!(join.at; "{problem}.")
+}
+
+fn add(
+    plan: &mut Plan,
+    columns: &mut Vec<Column>,
+    join: &Join,
+    mut right: Input,
+    key_name: &str,
+) -> Result<()> {
+    let source = right.source.clone();
+    let own_columns = source.scope_columns(&right.alias);
+    columns.extend(own_columns.clone());
+    let scope = Scope::new(columns.clone());
+    let [(left_expr, left), (right_expr, joined_right)] = sides(join, &scope, right.offset)?;
+    let left_is_key = matches!(&plan.keys[..], [key] if key.iter().any(|it| scope.same(it, left_expr)));
+    let right_is_key = matches!(&key_exprs(&right)[..], [key] if scope.same(key, right_expr));
+    check(plan, join, &right, [left_is_key, right_is_key])?;
+    let (own, is_foreign) =
+        (KeyCodec::Topic(source.key_part()), plan.kind == SourceKind::Table && !left_is_key);
+    let is_usable = |codec: &KeyCodec, is_key| (is_key && !codec.uses_registry()).then(|| codec.clone());
+    let codec = match (is_usable(&plan.codec, left_is_key), is_usable(&own, right_is_key)) {
+        (Some(left), _) if plan.kind == source.kind => left,
+        (left, right) => right.or(left).unwrap_or(KeyCodec::Internal),
+    };
+    let rekey = |expr: BoundExpr| Rekey { exprs: vec![expr], codec: codec.clone() };
+    let (left_stays, right_stays) =
+        (left_is_key && plan.codec.is_same(&codec), right_is_key && own.is_same(&codec));
+    if plan.window.is_some() && !(left_stays && right_stays) {
+        refuse!(join.at; "Windowed sources can only be joined if their keys have the same format, without a registry.");
+    } else if !right_stays {
+        right.rekey = Some(rekey(Scope::new(own_columns).bind(right_expr)?));
+    }
+    let mut step = JoinStep {
+        kind: join.kind,
+        within: join.within,
+        rekey: (!left_stays && !is_foreign).then(|| rekey(left.clone())),
+        foreign_key: is_foreign.then(|| rekey(left.clone())),
+        widths: [right.offset, source.width()],
+        synthetic_key: None,
+    };
+    if !is_foreign {
+        let mut keys = if left_is_key { plan.keys.concat() } else { vec![left_expr.clone()] };
+        keys.push(right_expr.clone());
+        keys.retain(|key| matches!(key.kind, ExprKind::Column { .. }));
+        if keys.is_empty() || join.kind == JoinKind::Full {
+            // the key of an earlier join can no longer be named
+            columns.iter_mut().filter(|it| it.qualifier.is_none()).for_each(|it| it.name.push('\0'));
+            columns.push(Column::new(key_name, left.ty().clone()));
+            (keys, step.synthetic_key) = (vec![Expr::column(None, key_name)], Some([left, joined_right]));
+        }
+        (plan.keys, plan.codec) = (vec![keys], codec);
+    }
+    let text = format!("JOIN {:?} {} (topic {}) ON {}", join.kind, source.name, source.topic, join.on);
+    plan.state.push_str(&format!("{text} {:?} {}", join.within, right.offset));
+    plan.steps.push(text);
+    plan.width = columns.len();
+    plan.joins.push(step);
+    plan.inputs.push(right);
+    Ok(())
+}

@@ -1,0 +1,82 @@
+//! The keys of records inside a query. They stay bytes, so that they keep their partitions.
+
+use bytes::Bytes;
+use milena_sql_core::Value;
+
+use super::Row;
+use crate::error::Result;
+use crate::format::{KnownSchemas, Part, Reader, Unread, Writer};
+
+#[derive(Clone)]
+pub enum KeyCodec {
+    /// The encoding of [`encode`].
+    Internal,
+    /// The format of a source.
+    Topic(Part),
+}
+
+pub fn encode(values: &[Value], out: &mut Vec<u8>) {
+    values.iter().for_each(|value| value.encode(out));
+}
+
+pub fn decode(mut bytes: &[u8]) -> Option<Row> {
+    std::iter::from_fn(|| (!bytes.is_empty()).then(|| Value::decode(&mut bytes))).collect()
+}
+
+impl KeyCodec {
+    /// Equal keys then have different bytes if their schema ids differ.
+    pub fn uses_registry(&self) -> bool {
+        matches!(self, KeyCodec::Topic(part) if part.encoding.format.in_registry().is_some())
+    }
+
+    /// Whether equal keys have the same bytes in both.
+    pub fn is_same(&self, other: &KeyCodec) -> bool {
+        match (self, other) {
+            (KeyCodec::Topic(one), KeyCodec::Topic(other)) => {
+                (&one.encoding, one.ty()) == (&other.encoding, other.ty()) && !self.uses_registry()
+            }
+            _ => matches!((self, other), (KeyCodec::Internal, KeyCodec::Internal)),
+        }
+    }
+
+    pub fn reader(&self) -> Result<KeyReader> {
+        let KeyCodec::Topic(part) = self else { return Ok(KeyReader(None)) };
+        Ok(KeyReader(Some((Reader::new(part, (0..).map(Some))?, part.fields.len()))))
+    }
+
+    pub fn writer(&self) -> Result<KeyWriter> {
+        let KeyCodec::Topic(part) = self else { return Ok(KeyWriter(None)) };
+        Ok(KeyWriter(Some(Writer::new(part, None)?)))
+    }
+}
+
+#[derive(Clone)]
+pub struct KeyReader(Option<(Reader, usize)>);
+
+impl KeyReader {
+    pub fn read(&self, key: &[u8], known: &KnownSchemas) -> Result<Row, Unread> {
+        let Some((reader, width)) = &self.0 else {
+            return decode(key).ok_or_else(|| Unread::Invalid("an internal key is damaged".into()));
+        };
+        let mut row = vec![Value::Null; *width];
+        reader.read(key, &[], known, &mut row).map(|_| row)
+    }
+}
+
+#[derive(Clone)]
+pub struct KeyWriter(Option<Writer>);
+
+impl KeyWriter {
+    /// `None` if a value is NULL: such rows neither join nor form a group.
+    pub fn write(&self, values: &[Value]) -> Option<Bytes> {
+        match &self.0 {
+            _ if values.iter().any(Value::is_null) => None,
+            Some(writer) => writer.write(values).ok().flatten(),
+            None => {
+                let mut out = Vec::new();
+                encode(values, &mut out);
+                Some(out.into())
+            }
+        }
+    }
+}

@@ -1,0 +1,324 @@
+//! The plan of a query: its steps with bound expressions, and the Streams topology that runs them. Pure.
+//!
+//! A query joins its inputs, filters, applies table functions, groups, and selects. A row is a list of values; that of
+//! a join is the rows of its inputs, one after another.
+
+mod ends;
+mod join;
+mod keys;
+mod record;
+mod select;
+mod steps;
+mod topology;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+pub use ends::{Surroundings, Target};
+use keys::KeyCodec;
+use milena_sql_core::ast::{ColumnRole, Emit, Expr, JoinKind, Query, SourceKind, Window, WindowKind, Within};
+use milena_sql_core::{
+    Aggregate, BoundExpr, Scope, SqlType, TableFunction, Value, aggregate_calls, table_calls,
+};
+pub use record::{Raw, RowReader, RowWriter};
+pub use steps::Problems;
+pub use topology::topology;
+
+use crate::catalogue::{KeyWindow, Source, SourceColumn};
+use crate::error::{Result, refuse};
+
+pub type Row = Vec<Value>;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Purpose {
+    /// It writes a topic until it is terminated.
+    Persistent,
+    /// It sends changes to a client.
+    Push,
+    /// It reads what a topic has now, and ends.
+    Scan,
+}
+
+/// New keys for the records of a stream or table.
+#[derive(Clone)]
+struct Rekey {
+    exprs: Vec<BoundExpr>,
+    codec: KeyCodec,
+}
+
+pub struct Input {
+    pub source: Arc<Source>,
+    alias: String,
+    /// Where its columns start in a joined row.
+    offset: usize,
+    rekey: Option<Rekey>,
+}
+
+/// Joins the next input to what came before.
+#[derive(Clone)]
+struct JoinStep {
+    kind: JoinKind,
+    within: Option<Within>,
+    /// For a stream on the left that is keyed by something else.
+    rekey: Option<Rekey>,
+    /// For a table on the left: the key of the right table.
+    foreign_key: Option<Rekey>,
+    /// The widths of the left and the right row.
+    widths: [usize; 2],
+    /// Both sides of the condition, if the row gets the key as a last column.
+    synthetic_key: Option<[BoundExpr; 2]>,
+}
+
+/// After it, a row has the keys, the results of the aggregates, and the bounds of the window if there is one.
+pub struct Grouping {
+    pub keys: Vec<BoundExpr>,
+    pub aggregates: Vec<Aggregate>,
+    pub window: Option<Window>,
+    pub having: Option<BoundExpr>,
+    is_final: bool,
+    /// The records have this key already.
+    keeps_key: bool,
+}
+
+pub struct Selected {
+    pub name: String,
+    pub expr: BoundExpr,
+    /// Its position in the key of the result.
+    pub key: Option<usize>,
+}
+
+pub struct Sort {
+    pub expr: BoundExpr,
+    pub descending: bool,
+    pub nulls_first: bool,
+}
+
+pub struct Plan {
+    pub inputs: Vec<Input>,
+    joins: Vec<JoinStep>,
+    /// The width of a joined row.
+    width: usize,
+    pub filter: Option<BoundExpr>,
+    pub table_functions: Vec<TableFunction>,
+    pub grouping: Option<Grouping>,
+    partition_by: Option<Vec<BoundExpr>>,
+    pub select: Vec<Selected>,
+    pub order_by: Vec<Sort>,
+    pub limit: Option<u64>,
+    pub kind: SourceKind,
+    /// For each key column of the result: the expressions that have its value.
+    pub keys: Vec<Vec<Expr>>,
+    pub window: Option<KeyWindow>,
+    /// The keys of the records that reach the select list, and how many columns they have.
+    codec: KeyCodec,
+    /// What its stores and internal topics depend on. A query can replace one with the same text.
+    pub state: String,
+    /// One line for each step, for `EXPLAIN`.
+    pub steps: Vec<String>,
+}
+
+fn list<'a>(exprs: impl IntoIterator<Item = &'a Expr>) -> String {
+    Vec::from_iter(exprs.into_iter().map(Expr::to_string)).join(", ")
+}
+
+/// The calls that `find` gives for `exprs`, each once.
+fn calls<'a>(scope: &Scope, exprs: &[&'a Expr], find: fn(&'a Expr) -> Vec<&'a Expr>) -> Vec<&'a Expr> {
+    let mut found: Vec<&Expr> = Vec::new();
+    for call in exprs.iter().flat_map(|expr| find(expr)) {
+        if !found.iter().any(|other| scope.same(other, call)) {
+            found.push(call);
+        }
+    }
+    found
+}
+
+fn check_clauses(query: &Query, purpose: Purpose) -> Result<()> {
+    let problem = match purpose {
+        Purpose::Scan if !query.joins.is_empty() => "A query with JOIN needs EMIT CHANGES",
+        Purpose::Scan if !query.partition_by.is_empty() => "A query with PARTITION BY needs EMIT CHANGES",
+        Purpose::Scan if query.window.is_some_and(|it| matches!(it.kind, WindowKind::Session { .. })) => {
+            "A query with WINDOW SESSION needs EMIT CHANGES"
+        }
+        Purpose::Push | Purpose::Persistent if !query.order_by.is_empty() => {
+            "ORDER BY is only for queries that end, not for those that emit changes"
+        }
+        Purpose::Persistent if query.limit.is_some() => "A persistent query cannot have a LIMIT",
+        _ if !query.group_by.is_empty() && !query.partition_by.is_empty() => {
+            "A query cannot have both GROUP BY and PARTITION BY"
+        }
+        _ if query.emit == Some(Emit::Final) && query.window.is_none() => {
+            "EMIT FINAL is only supported for windowed aggregations"
+        }
+        _ => return Ok(()),
+    };
+    refuse!(query.at; "{problem}.")
+}
+
+impl Plan {
+    /// `sources` are those of `FROM` and of each `JOIN`.
+    pub fn new(query: &Query, sources: Vec<Arc<Source>>, purpose: Purpose) -> Result<Plan> {
+        check_clauses(query, purpose)?;
+        let (mut plan, scope) = join::join(query, sources)?;
+        if purpose == Purpose::Scan {
+            plan.kind = SourceKind::Stream;
+        }
+        let items = select::expand(query, &plan, &scope, purpose)?;
+        let resolved = select::resolve_aliases(query, &items, &scope, purpose)?;
+        let query = &resolved;
+        plan.filter = query.filter.as_ref().map(|filter| scope.bind_condition(filter)).transpose()?;
+        plan.steps.extend(query.filter.iter().map(|filter| format!("FILTER {filter}")));
+        let sorts = query.order_by.iter().map(|it| &it.expr);
+        let results = Vec::from_iter(items.iter().map(|(_, expr)| expr).chain(&query.having).chain(sorts));
+        let scope = plan.add_table_functions(scope, &results)?;
+        let scope = plan.add_grouping(query, scope, &results, purpose)?;
+        plan.add_partition_by(query, &scope)?;
+        plan.select = select::bind(&items, &plan.keys, &scope)?;
+        plan.steps.push(format!("PROJECT {}", list(items.iter().map(|(_, expr)| expr))));
+        for it in &query.order_by {
+            let (descending, nulls_first) = (it.descending, it.nulls_first);
+            plan.order_by.push(Sort { expr: scope.bind(&it.expr)?, descending, nulls_first });
+            plan.steps.push(format!("SORT {}", it.expr));
+        }
+        plan.steps.extend(query.limit.map(|limit| format!("LIMIT {limit}")));
+        Ok(plan)
+    }
+
+    fn add_table_functions(&mut self, scope: Scope, results: &[&Expr]) -> Result<Scope> {
+        let mut added = Vec::new();
+        for call in calls(&scope, results, table_calls) {
+            if self.kind == SourceKind::Table {
+                refuse!(call.at; "Table functions cannot be applied to a table.");
+            }
+            let function = scope.bind_table_function(call)?;
+            added.push((call.clone(), function.ty().clone()));
+            self.table_functions.push(function);
+            self.steps.push(format!("FLAT_MAP {call}"));
+        }
+        Ok(if added.is_empty() { scope } else { scope.extended(added) })
+    }
+
+    fn add_grouping(
+        &mut self,
+        query: &Query,
+        scope: Scope,
+        results: &[&Expr],
+        purpose: Purpose,
+    ) -> Result<Scope> {
+        let calls = calls(&scope, results, aggregate_calls);
+        if query.group_by.is_empty() && calls.is_empty() {
+            if query.window.is_some() || query.having.is_some() {
+                refuse!(query.at; "WINDOW and HAVING require a GROUP BY clause.");
+            }
+            return Ok(scope);
+        } else if purpose == Purpose::Persistent && query.group_by.is_empty() {
+            refuse!(calls[0].at; "Use of the aggregate {} requires a GROUP BY clause.", calls[0]);
+        } else if purpose != Purpose::Scan && calls.is_empty() {
+            refuse!(query.at; "GROUP BY requires aggregate functions in either the SELECT or HAVING clause.");
+        } else if let Some(window) = query.window.filter(|_| self.kind == SourceKind::Table) {
+            refuse!(window.at; "Windowed aggregations on tables are not supported.");
+        }
+        let keys = query.group_by.iter().map(|expr| scope.bind(expr)).collect::<Result<Vec<_>, _>>()?;
+        let mut columns =
+            Vec::from_iter(query.group_by.iter().cloned().zip(keys.iter().map(|it| it.ty().clone())));
+        let mut aggregates = Vec::new();
+        for call in &calls {
+            let aggregate = scope.bind_aggregate(call)?;
+            if self.kind == SourceKind::Table && !aggregate.can_undo() {
+                refuse!(call.at; "The aggregation function {call} cannot be applied to a table source, only to a stream.");
+            }
+            columns.push(((*call).clone(), aggregate.ty().clone()));
+            aggregates.push(aggregate);
+        }
+        let bounds = ["WINDOWSTART", "WINDOWEND"].map(|name| (Expr::column(None, name), SqlType::BigInt));
+        columns.extend(bounds.into_iter().filter(|_| query.window.is_some()));
+        let is_key = |(expr, key): (&Expr, &Vec<Expr>)| key.iter().any(|other| scope.same(expr, other));
+        let has_key = keys.len() == self.keys.len() && query.group_by.iter().zip(&self.keys).all(is_key);
+        let is_plain =
+            self.kind == SourceKind::Stream && self.window.is_none() && !self.codec.uses_registry();
+        let (keeps_key, scope) = (has_key && is_plain && !keys.is_empty(), scope.grouped(columns));
+        let having = query.having.as_ref().map(|having| scope.bind_condition(having)).transpose()?;
+        let (window, is_final) = (query.window, query.emit == Some(Emit::Final));
+        let shape = window.map_or(String::new(), |it| format!(" WINDOW {:?}", it.kind));
+        let step = format!("AGGREGATE {} GROUP BY {}{shape}", list(calls), list(&query.group_by));
+        self.state.push_str(&format!("{step} {is_final}"));
+        self.steps.extend([step].into_iter().chain(query.having.iter().map(|it| format!("FILTER {it}"))));
+        self.grouping = Some(Grouping { keys, aggregates, window, having, is_final, keeps_key });
+        self.keys = query.group_by.iter().map(|expr| vec![expr.clone()]).collect();
+        self.kind = SourceKind::Table;
+        if !keeps_key {
+            self.codec = KeyCodec::Internal;
+        }
+        self.window = window.map(|window| match window.kind {
+            WindowKind::Tumbling { size_ms } => KeyWindow::Tumbling(size_ms),
+            WindowKind::Hopping { size_ms, .. } => KeyWindow::Hopping(size_ms),
+            WindowKind::Session { .. } => KeyWindow::Session,
+        });
+        Ok(scope)
+    }
+
+    fn add_partition_by(&mut self, query: &Query, scope: &Scope) -> Result<()> {
+        let Some(first) = query.partition_by.first() else { return Ok(()) };
+        if self.kind == SourceKind::Table {
+            refuse!(first.at; "Cannot repartition a TABLE source. Use GROUP BY.");
+        }
+        let mut keys =
+            query.partition_by.iter().map(|expr| scope.bind(expr)).collect::<Result<Vec<_>, _>>()?;
+        if let [only] = &keys[..]
+            && *only.ty() == SqlType::Null
+        {
+            keys.clear();
+        }
+        self.keys = query.partition_by[..keys.len()].iter().map(|expr| vec![expr.clone()]).collect();
+        self.partition_by = Some(keys);
+        self.steps.push(format!("PARTITION BY {}", list(&query.partition_by)));
+        Ok(())
+    }
+
+    /// The columns of the topic that it writes: those of the key, then the others.
+    pub fn sink_columns(&self) -> Result<Vec<SourceColumn>> {
+        let column =
+            |it: &Selected, role| SourceColumn { name: it.name.clone(), ty: it.expr.ty().clone(), role };
+        let mut columns = Vec::new();
+        for (index, key) in self.keys.iter().enumerate() {
+            match Vec::from_iter(self.select.iter().filter(|it| it.key == Some(index)))[..] {
+                [only] => columns.push(column(only, ColumnRole::Key)),
+                [] => refuse!(
+                    "Key missing from projection: the query must include {} in its select list.",
+                    Vec::from_iter(key.iter().map(Expr::to_string)).join(" or ")
+                ),
+                _ => refuse!(
+                    "The projection contains the key column {} more than once. Use AS_VALUE to copy it into the value.",
+                    key[0]
+                ),
+            }
+        }
+        columns
+            .extend(self.select.iter().filter(|it| it.key.is_none()).map(|it| column(it, ColumnRole::Value)));
+        if columns.len() == self.keys.len() {
+            refuse!("The projection contains no value columns.");
+        }
+        Ok(columns)
+    }
+
+    /// The slots of the first input that a scan needs.
+    pub fn wanted(&self) -> BTreeSet<usize> {
+        let mut wanted = BTreeSet::from_iter(self.filter.iter().flat_map(BoundExpr::columns));
+        wanted.extend(self.table_functions.iter().flat_map(TableFunction::columns));
+        match &self.grouping {
+            Some(grouping) => {
+                wanted.extend(grouping.keys.iter().flat_map(BoundExpr::columns));
+                wanted.extend(grouping.aggregates.iter().flat_map(Aggregate::columns));
+            }
+            None => {
+                wanted.extend(self.select.iter().flat_map(|it| it.expr.columns()));
+                wanted.extend(self.order_by.iter().flat_map(|it| it.expr.columns()));
+            }
+        }
+        wanted.into_iter().copied().collect()
+    }
+
+    /// Whether it has stores.
+    pub fn has_state(&self) -> bool {
+        self.kind == SourceKind::Table || !self.joins.is_empty()
+    }
+}

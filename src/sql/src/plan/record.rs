@@ -1,0 +1,156 @@
+//! Between the records of a source's topic and its rows.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use milena_client::{Header, Record};
+use milena_sql_core::ast::ColumnRole;
+use milena_sql_core::{TimePattern, Value};
+
+use super::Row;
+use crate::catalogue::{KeyWindow, Source};
+use crate::error::Result;
+use crate::format::{KnownSchemas, Reader, Unread, Writer};
+
+/// A record that is not parsed yet.
+#[derive(Clone, Copy)]
+pub struct Raw<'a> {
+    pub partition: i32,
+    pub offset: i64,
+    pub timestamp: i64,
+    pub key: Option<&'a [u8]>,
+    pub value: Option<&'a [u8]>,
+    pub headers: &'a [Header],
+}
+
+impl Raw<'_> {
+    #[inline]
+    pub fn of(partition: i32, record: &Record) -> Raw<'_> {
+        let (key, value) = (record.key.as_deref(), record.value.as_deref());
+        let (offset, timestamp) = (record.offset.get(), record.timestamp.get());
+        Raw { partition, offset, timestamp, key, value, headers: &record.headers }
+    }
+}
+
+fn time_of(row: &[Value], (slot, pattern): &(usize, Option<TimePattern>)) -> Result<i64, Box<str>> {
+    let time = match (&row[*slot], pattern) {
+        (Value::BigInt(time) | Value::Timestamp(time), _) => *time,
+        (Value::String(text), Some(pattern)) => pattern.parse_millis(text).map_err(|error| error.0)?,
+        _ => return Err("its timestamp column is NULL".into()),
+    };
+    if time < 0 { Err("its timestamp column is negative".into()) } else { Ok(time) }
+}
+
+#[derive(Clone)]
+pub struct RowReader {
+    key: Reader,
+    value: Reader,
+    window: Option<KeyWindow>,
+    /// The slot of each header column, and its key unless it has all headers.
+    headers: Vec<(usize, Option<String>)>,
+    timestamp: Option<(usize, Option<TimePattern>)>,
+    width: usize,
+    /// The slots of the declared columns that are read.
+    wanted: Vec<usize>,
+}
+
+impl RowReader {
+    /// Reads the `wanted` slots, or all.
+    pub fn new(source: &Source, wanted: Option<&BTreeSet<usize>>) -> Result<RowReader> {
+        let timestamp = source.timestamp_slot()?;
+        let is_time = |slot: &usize| timestamp.as_ref().is_some_and(|(time, _)| time == slot);
+        let is_wanted = |slot: &usize| wanted.is_none_or(|wanted| wanted.contains(slot)) || is_time(slot);
+        let slots = |role| source.slots(role).into_iter().map(|slot| Some(slot).filter(is_wanted));
+        let headers = (source.first_slot()..).zip(&source.columns).filter_map(|(slot, it)| match &it.role {
+            ColumnRole::Headers if is_wanted(&slot) => Some((slot, None)),
+            ColumnRole::Header(key) if is_wanted(&slot) => Some((slot, Some(key.clone()))),
+            _ => None,
+        });
+        Ok(RowReader {
+            key: Reader::new(&source.key_part(), slots(ColumnRole::Key))?,
+            value: Reader::new(&source.value_part(), slots(ColumnRole::Value))?,
+            window: source.window,
+            headers: headers.collect(),
+            width: source.width(),
+            wanted: (3..source.width()).filter(is_wanted).collect(),
+            timestamp,
+        })
+    }
+
+    /// Fills `row`, which is empty or from an earlier call. Returns whether the record has a value.
+    #[inline]
+    pub fn read(&self, record: Raw<'_>, known: &KnownSchemas, row: &mut Row) -> Result<bool, Unread> {
+        if row.len() != self.width {
+            row.resize(self.width, Value::Null);
+        }
+        self.wanted.iter().for_each(|slot| row[*slot] = Value::Null);
+        row[0] = Value::BigInt(record.timestamp);
+        row[1] = Value::Int(record.partition);
+        row[2] = Value::BigInt(record.offset);
+        if let Some(mut key) = record.key {
+            if let Some(window) = self.window {
+                let (inner, bounds) =
+                    window.split(key).ok_or(Unread::Invalid("its key has no window".into()))?;
+                (key, row[3], row[4]) = (inner, Value::BigInt(bounds[0]), Value::BigInt(bounds[1]));
+            }
+            self.key.read(key, record.headers, known, row).map_err(|unread| match unread {
+                Unread::Invalid(why) => Unread::Invalid(format!("its key: {why}").into()),
+                other => other,
+            })?;
+        }
+        for (slot, key) in &self.headers {
+            row[*slot] = header_column(record.headers, key.as_deref());
+        }
+        let Some(value) = record.value else { return Ok(false) };
+        let has_value = self.value.read(value, record.headers, known, row)?;
+        if let Some(timestamp) = self.timestamp.as_ref().filter(|_| has_value) {
+            row[0] = Value::BigInt(time_of(row, timestamp)?);
+        }
+        Ok(has_value)
+    }
+}
+
+fn header_column(headers: &[Header], key: Option<&str>) -> Value {
+    let value = |header: &Header| header.value.clone().map_or(Value::Null, Value::Bytes);
+    let entry = |header: &Header| {
+        Value::structure([Value::string(String::from_utf8_lossy(&header.key)), value(header)])
+    };
+    match key {
+        Some(key) => headers.iter().rfind(|header| header.key == key).map_or(Value::Null, value),
+        None => Value::array(headers.iter().map(entry)),
+    }
+}
+
+/// Writes the key and value columns of a source.
+#[derive(Clone)]
+pub struct RowWriter {
+    pub key: Writer,
+    pub value: Writer,
+    /// The position of the timestamp column among the key columns followed by the value columns.
+    timestamp: Option<(usize, Option<TimePattern>)>,
+    pub key_width: usize,
+}
+
+impl RowWriter {
+    pub fn new(source: &Source, [key, value]: [Writer; 2]) -> Result<RowWriter> {
+        let keys = source.slots(ColumnRole::Key);
+        let order = [keys.clone(), source.slots(ColumnRole::Value)].concat();
+        let position = |(slot, pattern)| Some((order.iter().position(|it| *it == slot)?, pattern));
+        Ok(RowWriter {
+            key,
+            value,
+            timestamp: source.timestamp_slot()?.and_then(position),
+            key_width: keys.len(),
+        })
+    }
+
+    /// The key and the value. `columns` has the key columns, then the value columns.
+    pub fn write(&self, columns: &[Value]) -> Result<[Option<Bytes>; 2], Box<str>> {
+        let (key, value) = columns.split_at(self.key_width);
+        Ok([self.key.write(key)?, self.value.write(value)?])
+    }
+
+    pub fn time(&self, columns: &[Value]) -> Result<Option<i64>, Box<str>> {
+        self.timestamp.as_ref().map(|timestamp| time_of(columns, timestamp)).transpose()
+    }
+}

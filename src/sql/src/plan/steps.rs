@@ -1,0 +1,117 @@
+//! What the steps of a plan do with one row. Scans and topologies share it.
+//!
+//! As in ksqlDB, an expression that fails for a row gives NULL, and a filter that fails drops the row.
+
+use std::fmt::Display;
+
+use milena_runtime::{Runtime, Shared};
+use milena_sql_core::{BoundExpr, Env, Value};
+
+use super::{Grouping, Plan, Row};
+
+/// Counts the records that a query could not read or write, and the expressions that failed.
+#[derive(Clone)]
+pub struct Problems {
+    /// The id of the query, if its problems go to the log.
+    logged_as: Option<String>,
+    /// How many there were, and the first.
+    seen: Shared<Option<(u64, String)>>,
+}
+
+impl Problems {
+    pub fn new(runtime: &Runtime, logged_as: Option<&str>) -> Problems {
+        Problems { logged_as: logged_as.map(str::to_owned), seen: runtime.shared(None) }
+    }
+
+    #[cold]
+    pub fn report(&self, problem: impl Display) {
+        let count = self.seen.with_now(|seen| {
+            let (count, _) = seen.get_or_insert_with(|| (0, problem.to_string()));
+            *count += 1;
+            *count
+        });
+        if let Some(query) = self.logged_as.as_ref().filter(|_| count <= 10 || count.is_power_of_two()) {
+            tracing::warn!("query {query}, problem {count}: {}", problem.to_string().escape_debug());
+        }
+    }
+
+    /// How many there were, and the first.
+    pub fn summary(&self) -> Option<(u64, String)> {
+        self.seen.with_now(|seen| seen.clone())
+    }
+
+    #[inline]
+    pub fn eval(&self, expr: &BoundExpr, row: &[Value], env: &Env) -> Value {
+        expr.eval(row, env).unwrap_or_else(|error| {
+            self.report(error);
+            Value::Null
+        })
+    }
+
+    pub fn eval_all(&self, exprs: &[BoundExpr], row: &[Value], env: &Env) -> Row {
+        exprs.iter().map(|expr| self.eval(expr, row, env)).collect()
+    }
+
+    /// Whether the row passes. Without a condition it does.
+    #[inline]
+    pub fn test(&self, condition: Option<&BoundExpr>, row: &[Value], env: &Env) -> bool {
+        condition.is_none_or(|it| it.test(row, env).inspect_err(|error| self.report(error)).unwrap_or(false))
+    }
+}
+
+impl Plan {
+    /// One row for each result of the table functions. Shorter results are padded with NULL.
+    pub fn explode(&self, row: Row, env: &Env, problems: &Problems) -> impl Iterator<Item = Row> + use<> {
+        let results = Vec::from_iter(self.table_functions.iter().map(|function| {
+            function.eval(&row, env).inspect_err(|error| problems.report(error)).unwrap_or_default()
+        }));
+        (0..results.iter().map(Vec::len).max().unwrap_or(0)).map(move |index| {
+            row.iter()
+                .cloned()
+                .chain(results.iter().map(|it| it.get(index).cloned().unwrap_or_default()))
+                .collect()
+        })
+    }
+
+    pub fn project(&self, row: &[Value], env: &Env, problems: &Problems) -> Row {
+        self.select.iter().map(|it| problems.eval(&it.expr, row, env)).collect()
+    }
+}
+
+/// The state of a group is a row: the keys, then the state of each aggregate.
+impl Grouping {
+    pub fn start(&self, mut keys: Row) -> Row {
+        keys.extend(self.aggregates.iter().map(|aggregate| aggregate.init()));
+        keys
+    }
+
+    #[inline]
+    pub fn add(&self, state: &mut [Value], row: &[Value], env: &Env, problems: &Problems) {
+        for (aggregate, state) in self.aggregates.iter().zip(state.iter_mut().skip(self.keys.len())) {
+            aggregate.add(state, row, env).unwrap_or_else(|error| problems.report(error));
+        }
+    }
+
+    pub fn undo(&self, state: &mut [Value], row: &[Value], env: &Env, problems: &Problems) {
+        for (aggregate, state) in self.aggregates.iter().zip(state.iter_mut().skip(self.keys.len())) {
+            aggregate.undo(state, row, env).unwrap_or_else(|error| problems.report(error));
+        }
+    }
+
+    pub fn merge(&self, state: &mut [Value], later: &[Value], problems: &Problems) {
+        let pairs = state.iter_mut().zip(later).skip(self.keys.len());
+        for (aggregate, (state, later)) in self.aggregates.iter().zip(pairs) {
+            aggregate.merge(state, later).unwrap_or_else(|error| problems.report(error));
+        }
+    }
+
+    pub fn result(&self, state: &[Value], window: Option<[i64; 2]>) -> Row {
+        let mut row = state.to_vec();
+        row.resize(self.keys.len() + self.aggregates.len(), Value::Null);
+        for (aggregate, value) in self.aggregates.iter().zip(&mut row[self.keys.len()..]) {
+            *value = aggregate.result(value);
+        }
+        row.extend(window.into_iter().flatten().map(Value::BigInt));
+        row
+    }
+}

@@ -1,0 +1,333 @@
+//! Builds the Streams topology of a plan.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use milena_sql_core::Value;
+use milena_sql_core::ast::{self, JoinKind, SourceKind, WindowKind};
+use milena_streams::{
+    BoxError, Builder, Format, GroupedStream, JoinWindows, Materialized, Serde, SessionWindows, Stream,
+    Table, TimeWindows, Topology, Window, Windowed,
+};
+
+use super::ends::{Finish, Parse};
+use super::keys::{self, KeyCodec};
+use super::{Grouping, Input, JoinStep, Plan, Raw, Rekey, Row, RowReader, Surroundings, Target};
+use crate::catalogue::KeyWindow;
+use crate::error::{Error, Result};
+use crate::format::KnownSchemas;
+
+/// Without `GRACE PERIOD`, a window accepts records until a day after its start.
+const DAY_MS: i64 = 24 * 60 * 60 * 1000;
+
+/// Rows in stores and internal topics. A row that was stored before its source got more columns is padded.
+struct Rows(usize);
+
+impl Format<Row> for Rows {
+    fn serialize(&self, _: &str, row: &Row, out: &mut Vec<u8>) -> Result<(), BoxError> {
+        keys::encode(row, out);
+        Ok(())
+    }
+
+    fn deserialize(&self, _: &str, bytes: &[u8]) -> Result<Row, BoxError> {
+        let mut row = keys::decode(bytes).ok_or("a stored row is damaged")?;
+        row.resize(row.len().max(self.0), Value::Null);
+        Ok(row)
+    }
+}
+
+enum Flow {
+    Stream(Stream<Bytes, Row>),
+    Table(Table<Bytes, Row>),
+}
+
+fn millis(span: i64) -> Duration {
+    Duration::from_millis(span.max(0).unsigned_abs())
+}
+
+/// The topology that writes the results of `plan` to `target`. `known` has the schemas that records probably have.
+pub fn topology(
+    application_id: &str,
+    plan: &Arc<Plan>,
+    target: &Target,
+    known: &KnownSchemas,
+    around: &Surroundings,
+) -> Result<Topology> {
+    let builder = Builder::new(application_id);
+    builder.default_serde(Serde::new(Rows(0)));
+    let parts = Parts { plan: plan.clone(), around: around.clone() };
+    let mut flow = parts.read(&builder, 0, known)?;
+    for (index, step) in (1..).zip(&plan.joins) {
+        flow = parts.join(flow, parts.read(&builder, index, known)?, step, &format!("Join-{index}"))?;
+    }
+    let flow = parts.filter(flow);
+    let results = match (&plan.grouping, flow) {
+        (Some(grouping), flow) => parts.group(flow, grouping)?,
+        (None, Flow::Stream(stream)) => stream,
+        (None, Flow::Table(table)) => table.to_stream(),
+    };
+    let finish = Finish::new(plan, target, around)?;
+    let records = results.process(&[], move || finish.clone());
+    match (target, plan.window) {
+        (Target::Client, _) => records.to(Target::CLIENT_TOPIC),
+        (Target::Source(sink, _), None) => records.to(sink.topic.as_str()),
+        (Target::Source(sink, _), Some(window)) => write_windowed(&records, window, sink.topic.as_str()),
+    }
+    builder.build().map_err(|error| Error::new(format!("The query cannot run: {error}.")))
+}
+
+/// The window must not select the partition.
+fn write_windowed(records: &Stream<Bytes, Bytes>, window: KeyWindow, topic: &str) {
+    let serde = match window.size() {
+        Some(size) => Serde::time_windowed(Serde::bytes(), millis(size)),
+        None => Serde::session_windowed(Serde::bytes()),
+    };
+    let split = move |whole: &Bytes| {
+        let (key, [start, end]) = window.split(whole)?;
+        Some(Windowed { key: whole.slice(..key.len()), window: Window { start, end } })
+    };
+    records.select_key(move |key, _| split(key?)).with_key_serde(serde).to(topic);
+}
+
+/// What the functions of the topology keep.
+#[derive(Clone)]
+struct Parts {
+    plan: Arc<Plan>,
+    around: Surroundings,
+}
+
+impl Parts {
+    fn read(&self, builder: &Builder, index: usize, known: &KnownSchemas) -> Result<Flow> {
+        let Input { source, rekey, .. } = &self.plan.inputs[index];
+        let (reader, name) = (RowReader::new(source, None)?, format!("Source-{index}"));
+        let mut records = builder.stream(source.topic.as_str(), Serde::bytes(), Serde::bytes());
+        if source.timestamp.is_some() && !self.plan.joins.is_empty() {
+            // a task takes the records of its inputs in the order of this time
+            let (reader, known) = (RowReader::new(source, Some(&[].into()))?, known.clone());
+            records = records.timestamps(move |key, value, timestamp| {
+                let (key, value, mut row) = (key.map(|it| &**it), value.map(|it| &**it), Row::new());
+                let raw = Raw { partition: 0, offset: 0, timestamp, key, value, headers: &[] };
+                reader.read(raw, &known, &mut row).ok().and_then(|_| row[0].as_i64()).unwrap_or(timestamp)
+            });
+        }
+        let rekey = rekey
+            .as_ref()
+            .map(|it| it.codec.writer().map(|writer| (it.exprs.clone(), writer)))
+            .transpose()?;
+        let (parse, rows) = (
+            Parse { reader, rekey, known: known.clone(), around: self.around.clone() },
+            Rows(source.width()),
+        );
+        let rows = match parse.rekey {
+            Some(_) => records
+                .process(&[], move || parse.clone())
+                .with_value_serde(Serde::new(rows))
+                .repartition(&*name),
+            None => records.process_values(&[], move || parse.clone()).with_value_serde(Serde::new(rows)),
+        };
+        Ok(if source.kind == SourceKind::Table {
+            Flow::Table(rows.to_table(&*name))
+        } else {
+            Flow::Stream(rows)
+        })
+    }
+
+    fn key_of(&self, rekey: &Rekey) -> Result<impl Fn(&Row) -> Option<Bytes> + Clone + use<>> {
+        let (exprs, writer, around) = (rekey.exprs.clone(), rekey.codec.writer()?, self.around.clone());
+        Ok(move |row: &Row| writer.write(&around.problems.eval_all(&exprs, row, &around.services.env())))
+    }
+
+    fn joiner(&self, step: &JoinStep) -> impl Fn(Option<&Row>, Option<&Row>) -> Row + use<> {
+        let (step, around) = (step.clone(), self.around.clone());
+        move |left, right| {
+            let mut row = Row::new();
+            for (side, width) in [left, right].into_iter().zip(step.widths) {
+                let end = row.len() + width;
+                row.extend(side.into_iter().flatten().cloned());
+                row.resize(end, Value::Null);
+            }
+            if let Some(sides) = &step.synthetic_key {
+                row.push(around.problems.eval(
+                    &sides[usize::from(left.is_none())],
+                    &row,
+                    &around.services.env(),
+                ));
+            }
+            row
+        }
+    }
+
+    fn join(&self, left: Flow, right: Flow, step: &JoinStep, name: &str) -> Result<Flow> {
+        let left = match (left, &step.rekey) {
+            (Flow::Stream(stream), Some(rekey)) => {
+                let key = self.key_of(rekey)?;
+                Flow::Stream(stream.select_key(move |_, row| key(row?)).repartition(name))
+            }
+            (left, _) => left,
+        };
+        let (join, is_inner) = (self.joiner(step), step.kind == JoinKind::Inner);
+        Ok(match (left, right, &step.foreign_key) {
+            (Flow::Stream(left), Flow::Stream(right), _) => {
+                Flow::Stream(join_streams(&left, &right, step, name, join))
+            }
+            (Flow::Stream(left), Flow::Table(right), _) => Flow::Stream(match is_inner {
+                true => left.join_table(&right, move |left, right| join(Some(left), Some(right))),
+                false => left.left_join_table(&right, move |left, right| join(Some(left), right)),
+            }),
+            (Flow::Table(left), Flow::Table(right), Some(foreign_key)) => {
+                let key = self.key_of(foreign_key)?;
+                let key = move |_: &Bytes, row: &Row| key(row);
+                let joined = match is_inner {
+                    true => left.join_on(&right, key, move |left, right| join(Some(left), Some(right)), name),
+                    false => left.left_join_on(&right, key, move |left, right| join(Some(left), right), name),
+                };
+                Flow::Table(joined)
+            }
+            (Flow::Table(left), Flow::Table(right), None) => Flow::Table(match step.kind {
+                JoinKind::Inner => left.join(&right, move |left, right| join(Some(left), Some(right))),
+                JoinKind::Left => left.left_join(&right, move |left, right| join(Some(left), right)),
+                JoinKind::Right => right.left_join(&left, move |right, left| join(left, Some(right))),
+                JoinKind::Full => left.outer_join(&right, join),
+            }),
+            (Flow::Table(_), Flow::Stream(_), _) => {
+                return Err(Error::new("A table cannot be joined with a stream."));
+            }
+        })
+    }
+
+    /// `WHERE` and the table functions.
+    fn filter(&self, mut flow: Flow) -> Flow {
+        let Parts { plan, around } = self.clone();
+        if let Some(filter) = plan.filter.clone() {
+            let around = around.clone();
+            let keep = move |row: &Row| around.problems.test(Some(&filter), row, &around.services.env());
+            flow = match flow {
+                Flow::Stream(stream) => Flow::Stream(stream.filter_values(keep)),
+                Flow::Table(table) => Flow::Table(table.filter(move |_, row| keep(row))),
+            };
+        }
+        match flow {
+            Flow::Stream(stream) if !plan.table_functions.is_empty() => Flow::Stream(
+                stream
+                    .flat_map_values(move |row| plan.explode(row, &around.services.env(), &around.problems)),
+            ),
+            flow => flow,
+        }
+    }
+
+    /// Adds a row to the state of its group, which is empty at first, or takes it out.
+    fn fold(&self, adds: bool) -> impl Fn(&Bytes, &Row, Row) -> Row + use<> {
+        let Parts { plan, around } = self.clone();
+        move |_, row, mut state| {
+            let (Some(grouping), mut env) = (&plan.grouping, around.services.env()) else { return state };
+            // the order of rows for EARLIEST_BY_OFFSET and LATEST_BY_OFFSET, when sessions merge
+            env.offset = row.get(2).and_then(Value::as_i64).unwrap_or(0);
+            if state.is_empty() {
+                state = grouping.start(around.problems.eval_all(&grouping.keys, row, &env));
+            }
+            let step = if adds { Grouping::add } else { Grouping::undo };
+            step(grouping, &mut state, row, &env, &around.problems);
+            state
+        }
+    }
+
+    /// The results of the aggregates that pass `HAVING`.
+    fn results<K: milena_streams::Data>(
+        &self,
+        states: &Table<K, Row>,
+        bounds: fn(&K) -> Option<[i64; 2]>,
+    ) -> Stream<K, Row> {
+        let (plan, around) = (self.plan.clone(), self.around.clone());
+        let rows =
+            states.map_with_key(move |key, state| Some(plan.grouping.as_ref()?.result(state, bounds(key))));
+        match self.plan.grouping.as_ref().and_then(|grouping| grouping.having.clone()) {
+            Some(having) => {
+                rows.filter(move |_, row| around.problems.test(Some(&having), row, &around.services.env()))
+            }
+            None => rows,
+        }
+        .to_stream()
+    }
+
+    fn group(&self, flow: Flow, grouping: &Grouping) -> Result<Stream<Bytes, Row>> {
+        let key = self.key_of(&Rekey { exprs: grouping.keys.clone(), codec: KeyCodec::Internal })?;
+        let grouped = match flow {
+            Flow::Stream(stream) if grouping.keeps_key => stream.group_by_key(),
+            Flow::Stream(stream) => stream.select_key(move |_, row| key(row?)).group_by_key(),
+            Flow::Table(table) => {
+                let has_key = key.clone();
+                let table = table.filter(move |_, row| has_key(row).is_some());
+                let grouped = table.group_by(move |_, row| (key(row).unwrap_or_default(), row.clone()));
+                let states = grouped.aggregate(Row::new, self.fold(true), self.fold(false), "Aggregate");
+                return Ok(self.results(&states, |_| None));
+            }
+        };
+        let (Some(window), Some(key_window)) = (grouping.window, self.plan.window) else {
+            return Ok(self.results(&grouped.aggregate(Row::new, self.fold(true), "Aggregate"), |_| None));
+        };
+        let states = self.aggregate_windows(&grouped, window, grouping.is_final);
+        let rows = self.results(&states, |key| Some([key.window.start, key.window.end]));
+        Ok(rows.select_key(move |key, _| {
+            key.map(|it| key_window.join(&it.key, [it.window.start, it.window.end]).into())
+        }))
+    }
+
+    fn aggregate_windows(
+        &self,
+        grouped: &GroupedStream<Bytes, Row>,
+        window: ast::Window,
+        is_final: bool,
+    ) -> Table<Windowed<Bytes>, Row> {
+        let mut store = Materialized::named("Aggregate");
+        if let Some(retention) = window.retention_ms {
+            store = store.retention(millis(retention));
+        }
+        let open_for = window.retention_ms.unwrap_or(DAY_MS).min(DAY_MS);
+        let grace = |size: i64| millis(window.grace_ms.unwrap_or(if is_final { 0 } else { open_for - size }));
+        let (size, advance) = match window.kind {
+            WindowKind::Tumbling { size_ms } => (size_ms, size_ms),
+            WindowKind::Hopping { size_ms, advance_ms } => (size_ms, advance_ms),
+            WindowKind::Session { gap_ms } => {
+                let Parts { plan, around } = self.clone();
+                let merge = move |_: &Bytes, later: &Row, mut state: Row| match &plan.grouping {
+                    Some(grouping) if !state.is_empty() => {
+                        grouping.merge(&mut state, later, &around.problems);
+                        state
+                    }
+                    _ => later.clone(),
+                };
+                let sessions =
+                    grouped.windowed_by(SessionWindows::with_gap(millis(gap_ms)).grace(grace(gap_ms)));
+                let sessions = if is_final { sessions.emit_on_close() } else { sessions };
+                return sessions.aggregate(Row::new, self.fold(true), merge, store);
+            }
+        };
+        let windows =
+            grouped.windowed_by(TimeWindows::hopping(millis(size), millis(advance)).grace(grace(size)));
+        if is_final { windows.emit_on_close() } else { windows }.aggregate(Row::new, self.fold(true), store)
+    }
+}
+
+fn join_streams(
+    left: &Stream<Bytes, Row>,
+    right: &Stream<Bytes, Row>,
+    step: &JoinStep,
+    name: &str,
+    join: impl Fn(Option<&Row>, Option<&Row>) -> Row + Send + Sync + 'static,
+) -> Stream<Bytes, Row> {
+    let (before, after, grace) =
+        step.within.map_or((0, 0, None), |it| (it.before_ms, it.after_ms, it.grace_ms));
+    let (before, after) = if step.kind == JoinKind::Right { (after, before) } else { (before, after) };
+    let windows = JoinWindows::of(millis(before)).after(millis(after)).named(name);
+    let windows = match grace {
+        Some(grace) => windows.grace(millis(grace)),
+        None => windows.grace(millis(DAY_MS.saturating_sub(before).saturating_sub(after))).eager(),
+    };
+    match step.kind {
+        JoinKind::Inner => left.join(right, windows, move |left, right| join(Some(left), Some(right))),
+        JoinKind::Left => left.left_join(right, windows, move |left, right| join(Some(left), right)),
+        JoinKind::Right => right.left_join(left, windows, move |right, left| join(left, Some(right))),
+        JoinKind::Full => left.outer_join(right, windows, join),
+    }
+}

@@ -1,0 +1,141 @@
+//! Push queries and `PRINT`: both follow topics until their limit, or until their client leaves.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use milena_sql_core::Value;
+use milena_sql_core::ast::{Name, SourceKind};
+
+use super::tail::{Start, Tail};
+use super::tasks::Tasks;
+use super::{Event, Run, topic};
+use crate::catalogue::Source;
+use crate::error::Result;
+use crate::format::{KnownSchemas, Unread, as_text};
+use crate::plan::{Plan, Target, topology};
+use crate::prepare::{check_inputs, likely_schemas};
+use crate::services::learn_schema;
+use crate::settings::{OFFSET_RESET, Properties};
+
+/// Results are sent after this many, or when the records that have arrived are processed.
+const RESULTS_PER_EVENT: usize = 256;
+
+/// As in ksqlDB: unless `auto.offset.reset` is set, tables are read from their start and streams from their end.
+pub fn starts_at_end(source: &Source, properties: &Properties) -> bool {
+    properties
+        .get(OFFSET_RESET)
+        .map_or(source.kind == SourceKind::Stream, |reset| reset.eq_ignore_ascii_case("latest"))
+}
+
+impl Run<'_> {
+    pub(super) async fn push(&self, plan: Arc<Plan>) -> Result<()> {
+        let around = self.cluster.surroundings();
+        check_inputs(&plan, &around).await?;
+        let topology = topology(
+            "push",
+            &plan,
+            &Target::Client,
+            &likely_schemas(&**self.cluster, &plan).await?,
+            &around,
+        )?;
+        let (mut tail, mut partitions) = (Tail::new(&self.cluster.client), BTreeMap::new());
+        let is_live = plan.inputs.iter().any(|input| starts_at_end(&input.source, self.properties));
+        for source in plan.inputs.iter().map(|input| &input.source) {
+            let start = match starts_at_end(source, self.properties) {
+                true => Start::Latest,
+                false if is_live => Start::Preloaded,
+                false => Start::Earliest,
+            };
+            partitions.insert(source.topic.clone(), tail.add(&source.topic, start).await? as i32);
+        }
+        self.send_columns(&plan).await;
+        let (mut tasks, mut left) = (
+            Tasks::new(self.cluster.client.runtime(), topology, &partitions),
+            plan.limit.unwrap_or(u64::MAX),
+        );
+        let mut has_warned = false;
+        while left > 0 {
+            let (mut results, mut needs_fetch) = (Vec::new(), false);
+            while results.len() < RESULTS_PER_EVENT && (results.len() as u64) < left && !needs_fetch {
+                match tail.next()? {
+                    Some((at, record)) => {
+                        tasks.process(at.topic, at.partition.get(), record, &mut results).await?
+                    }
+                    None => needs_fetch = true,
+                }
+                self.limits.check_memory(tasks.bytes())?;
+            }
+            results.truncate(left.try_into().unwrap_or(usize::MAX));
+            left -= results.len() as u64;
+            for run in results.chunk_by(|one, other| one.1 == other.1) {
+                self.send_rows(&plan, run.iter().map(|(row, _)| row.clone()).collect(), run[0].1).await;
+            }
+            has_warned = has_warned || self.send_problems(&around.problems).await;
+            if needs_fetch && left > 0 {
+                tail.fetch().await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn text(&self, bytes: Option<&[u8]>, known: &mut KnownSchemas) -> Option<(&'static str, String)> {
+        loop {
+            match as_text(bytes?, known) {
+                Ok(text) => return Some(text),
+                Err(Unread::Invalid(why)) => return Some(("BYTES", why.into())),
+                Err(Unread::NeedsSchema(id)) => {
+                    if let Err(error) = learn_schema(&**self.cluster, id, known).await {
+                        self.send(Event::Warning(error.to_string())).await;
+                        known.insert(id, Err(error.to_string().into()));
+                    }
+                }
+            }
+        }
+    }
+
+    /// Prints every `interval`th record.
+    pub(super) async fn print(
+        &self,
+        topic: &str,
+        from_beginning: bool,
+        interval: u64,
+        mut left: u64,
+    ) -> Result<()> {
+        let topics = self.cluster.client.list_topics().await?.topics;
+        let topic = topic::find(&Name::exact(topic), topics.keys(), &Default::default())?;
+        let mut tail = Tail::new(&self.cluster.client);
+        tail.add(&topic, if from_beginning { Start::Earliest } else { Start::Latest }).await?;
+        self.send(Event::Columns(Vec::new())).await;
+        let (mut known, mut formats, mut count) = (KnownSchemas::new(), ["", ""], 0u64);
+        while left > 0 {
+            let Some((at, record)) = tail.next()? else {
+                tail.fetch().await?;
+                continue;
+            };
+            count += 1;
+            if !(count - 1).is_multiple_of(interval.max(1)) {
+                continue;
+            }
+            let mut texts = Vec::new();
+            for ((title, bytes), shown) in
+                [("Key", &record.key), ("Value", &record.value)].into_iter().zip(&mut formats)
+            {
+                let (format, text) =
+                    self.text(bytes.as_deref(), &mut known).await.unwrap_or((*shown, "<null>".to_owned()));
+                if std::mem::replace(shown, format) != format {
+                    self.send(Event::Text(format!("{title} format: {format}"))).await;
+                }
+                texts.push(text.replace('\n', "\\n"));
+            }
+            let time =
+                Value::Timestamp(record.timestamp.get()).to_string().replace('-', "/").replace('T', " ");
+            let line = format!(
+                "rowtime: {time} Z, key: {}, value: {}, partition: {}",
+                texts[0], texts[1], at.partition
+            );
+            self.send(Event::Text(line)).await;
+            left -= 1;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,148 @@
+//! The statements whose results a client waits for: queries that end, push queries and `PRINT`. They only read, so
+//! dropping their future cancels them.
+
+mod bounds;
+mod follow;
+mod scan;
+mod scanner;
+mod tables;
+mod tail;
+mod tasks;
+pub mod topic;
+
+use std::sync::Arc;
+
+pub use follow::starts_at_end;
+use milena_runtime::sync::mpsc;
+use milena_sql_core::SqlType;
+use milena_sql_core::ast::{Query, Statement};
+pub use scan::offsets;
+pub use scanner::Scanner;
+pub use tables::Tables;
+
+use crate::catalogue::Catalogue;
+use crate::error::{Result, refuse};
+use crate::format::json_write::{Times, to_json};
+use crate::plan::{Plan, Problems, Purpose, Row};
+use crate::services::Cluster;
+use crate::settings::{Limits, Properties};
+
+const ROWS_PER_EVENT: usize = 1024;
+
+/// A column of a result.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ResultColumn {
+    /// Its name, without quotes.
+    pub name: String,
+    /// Its type. `Any` for a JSON field of a topic without a definition, and if a server runs the statement.
+    pub ty: SqlType,
+    /// Whether a pull query shows it as part of the key.
+    pub is_key: bool,
+}
+
+/// A part of the answer to a statement.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Event {
+    /// A result starts. Without columns it has only text.
+    Columns(Vec<ResultColumn>),
+    /// Rows, with each value as JSON.
+    Rows(Vec<Vec<String>>),
+    /// Rows that a push query has deleted from its table. Only their key columns have values.
+    Deleted(Vec<Vec<String>>),
+    /// A line for people.
+    Text(String),
+    /// Something that may make the result incomplete.
+    Warning(String),
+    /// How many of its offsets a scan has read.
+    Progress {
+        /// Those that are read.
+        done: u64,
+        /// All.
+        total: u64,
+    },
+}
+
+/// The values of a selected row as JSON.
+pub fn cells(plan: &Plan, row: &Row) -> Vec<String> {
+    row.iter()
+        .zip(&plan.select)
+        .map(|(value, column)| to_json(value, column.expr.ty(), Times::Text))
+        .collect()
+}
+
+/// One statement, and what it needs.
+pub struct Run<'a> {
+    pub cluster: &'a Arc<Cluster>,
+    pub catalogue: &'a Catalogue,
+    pub properties: &'a Properties,
+    pub limits: Limits,
+    pub tables: Option<&'a Arc<Tables>>,
+    pub events: &'a mpsc::Sender<Event>,
+}
+
+/// Also gives the slots of fields that only the query names.
+pub async fn plan(cluster: &Cluster, catalogue: &Catalogue, query: &Query) -> Result<(Plan, Vec<usize>)> {
+    let purpose = if query.emit.is_some() { Purpose::Push } else { Purpose::Scan };
+    if !query.joins.is_empty() || catalogue.sources.contains_key(&query.from.name.text) {
+        return Ok((catalogue.plan(query, purpose)?, Vec::new()));
+    }
+    let topic = topic::find(&query.from.name, cluster.client.list_topics().await?.topics.keys(), catalogue)?;
+    let sample = scan::sample(&cluster.client, &topic).await?;
+    let (source, unsampled) = topic::define(cluster, topic, &sample, query).await?;
+    Ok((Plan::new(query, vec![Arc::new(source)], purpose)?, unsampled))
+}
+
+impl Run<'_> {
+    /// Returns when the result is complete. The first event is [`Event::Columns`].
+    pub async fn execute(&self, statement: &Statement) -> Result<()> {
+        match statement {
+            Statement::Print { topic, from_beginning, interval, limit } => {
+                self.print(topic, *from_beginning, interval.unwrap_or(1), limit.unwrap_or(u64::MAX)).await
+            }
+            Statement::Query(query) if query.emit.is_some() => {
+                self.push(Arc::new(plan(self.cluster, self.catalogue, query).await?.0)).await
+            }
+            Statement::Query(query) => {
+                let scan = async {
+                    let (plan, unsampled) = plan(self.cluster, self.catalogue, query).await?;
+                    self.scan(query, Arc::new(plan), unsampled).await
+                };
+                let ended = self.cluster.client.runtime().timeout(self.limits.time, scan).await;
+                ended.map_err(|_| self.limits.too_slow())?
+            }
+            _ => refuse!("Only SELECT and PRINT give a stream of results. Send other statements to /ksql."),
+        }
+    }
+
+    /// If nothing receives, the caller is about to drop the query.
+    async fn send(&self, event: Event) {
+        if self.events.send(event).await.is_err() {
+            std::future::pending().await
+        }
+    }
+
+    async fn send_columns(&self, plan: &Plan) {
+        let column = |it: &crate::plan::Selected| ResultColumn {
+            name: it.name.clone(),
+            ty: it.expr.ty().clone(),
+            is_key: it.key.is_some(),
+        };
+        self.send(Event::Columns(plan.select.iter().map(column).collect())).await;
+    }
+
+    async fn send_rows(&self, plan: &Plan, rows: Vec<Row>, are_deleted: bool) {
+        for chunk in rows.chunks(ROWS_PER_EVENT) {
+            let rows = chunk.iter().map(|row| cells(plan, row)).collect();
+            self.send(if are_deleted { Event::Deleted(rows) } else { Event::Rows(rows) }).await;
+        }
+    }
+
+    /// Returns whether there were any.
+    async fn send_problems(&self, problems: &Problems) -> bool {
+        let Some((count, first)) = problems.summary() else { return false };
+        self.send(Event::Warning(format!("Records or expressions that failed: {count}. The first: {first}")))
+            .await;
+        true
+    }
+}

@@ -1,0 +1,205 @@
+//! Reads what a topic has now into a [`Scanner`]. Another task fetches ahead, by at most two responses.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use milena_client::{
+    Client, FetchOptions, Isolation, Offset, OffsetSpec, PartitionIndex, Record, Timestamp, TopicName,
+    TopicPartition, partition_of_key,
+};
+use milena_runtime::Lane;
+use milena_runtime::sync::mpsc;
+use milena_sql_core::Scope;
+use milena_sql_core::ast::{Query, SourceKind};
+
+use super::bounds::Bounds;
+use super::scanner::Scanner;
+use super::tables::Tables;
+use super::{Event, Run};
+use crate::error::{Result, refuse};
+use crate::plan::Plan;
+use crate::services::{Services, learn_schema};
+
+const SAMPLED_PARTITIONS: usize = 8;
+/// From the start and from the end of each.
+const SAMPLED_RECORDS: usize = 500;
+
+pub fn options() -> FetchOptions {
+    FetchOptions {
+        max_wait: Duration::from_millis(100),
+        isolation: Isolation::ReadCommitted,
+        ..FetchOptions::default()
+    }
+}
+
+/// For each partition of the topic, in order: the committed offset that `spec` selects, or -1.
+pub async fn offsets(client: &Client, topic: &TopicName, spec: OffsetSpec) -> Result<Vec<i64>> {
+    let Some(info) = client.describe_topics(std::slice::from_ref(topic)).await?.topics.remove(topic) else {
+        refuse!("The topic {topic} does not exist.");
+    };
+    let all = BTreeSet::from_iter(
+        info.partitions.into_keys().map(|partition| TopicPartition { topic: topic.clone(), partition }),
+    );
+    let found = client.partition_offsets(&all, spec, Isolation::ReadCommitted).await?;
+    found.into_values().map(|at| Ok(at?.offset.get())).collect()
+}
+
+pub async fn sample(client: &Client, topic: &TopicName) -> Result<Vec<Record>> {
+    let (starts, ends) = (
+        offsets(client, topic, OffsetSpec::Earliest).await?,
+        offsets(client, topic, OffsetSpec::Latest).await?,
+    );
+    let filled = (0..).zip(starts.into_iter().zip(ends)).filter(|(_, (start, end))| start < end);
+    let (mut sample, options) = (Vec::new(), FetchOptions { max_bytes: 256 << 10, ..options() });
+    for (partition, (start, end)) in filled.take(SAMPLED_PARTITIONS) {
+        for from in BTreeSet::from([start, start.max(end - SAMPLED_RECORDS as i64)]) {
+            let fetched = client.fetch(topic, PartitionIndex(partition), Offset(from), &options).await?;
+            sample.extend(fetched.records.into_iter().take(SAMPLED_RECORDS));
+        }
+    }
+    Ok(sample)
+}
+
+/// The offsets to read in each partition.
+async fn ranges(client: &Client, topic: &TopicName, bounds: &Bounds) -> Result<Vec<(i32, Range<i64>)>> {
+    let ends = offsets(client, topic, OffsetSpec::Latest).await?;
+    let time = *bounds.time.start();
+    let starts =
+        offsets(client, topic, if time > 0 { OffsetSpec::At(Timestamp(time)) } else { OffsetSpec::Earliest })
+            .await?;
+    let own = bounds
+        .key
+        .as_ref()
+        .filter(|_| !ends.is_empty())
+        .map(|key| partition_of_key(key, ends.len() as i32).get());
+    let all = (0..).zip(starts.into_iter().zip(ends)).filter(|(partition, (start, _))| {
+        *start >= 0
+            && bounds.partition.contains(&i64::from(*partition))
+            && own.is_none_or(|own| own == *partition)
+    });
+    let narrow = |(start, end): (i64, i64)| {
+        start.max(*bounds.offset.start())..end.min(bounds.offset.end().saturating_add(1))
+    };
+    Ok(all
+        .map(|(partition, range)| (partition, narrow(range)))
+        .filter(|(_, range)| !range.is_empty())
+        .collect())
+}
+
+struct Chunk {
+    partition: i32,
+    records: Vec<Record>,
+    /// How many offsets it covers.
+    offsets: u64,
+    is_last: bool,
+}
+
+/// Ends at the first error, or when nothing receives any more.
+async fn fetch(
+    client: Client,
+    topic: TopicName,
+    ranges: Vec<(i32, Range<i64>)>,
+    copies: Option<(Arc<Tables>, Bytes)>,
+    chunks: mpsc::Sender<Result<Chunk>>,
+) {
+    for (partition, Range { mut start, end }) in ranges {
+        if let Some((tables, prefix)) = &copies
+            && let Some(records) =
+                tables.latest(&client, &topic, partition, &(start..end), prefix.clone()).await.transpose()
+        {
+            let chunk = records.map(|records| Chunk {
+                partition,
+                records,
+                offsets: end.abs_diff(start),
+                is_last: true,
+            });
+            if chunks.send(chunk).await.is_err() {
+                return;
+            }
+            continue;
+        }
+        while start < end {
+            let fetched = client.fetch(&topic, PartitionIndex(partition), Offset(start), &options()).await;
+            let chunk = fetched.map_err(Into::into).map(|mut fetched| {
+                fetched.records.truncate(fetched.records.partition_point(|record| record.offset.get() < end));
+                let from = std::mem::replace(&mut start, fetched.next_offset.get().min(end));
+                Chunk {
+                    partition,
+                    records: fetched.records,
+                    offsets: start.abs_diff(from),
+                    is_last: start == end,
+                }
+            });
+            let has_failed = chunk.is_err();
+            if chunks.send(chunk).await.is_err() || has_failed {
+                return;
+            }
+        }
+    }
+}
+
+impl Run<'_> {
+    pub(super) async fn scan(&self, query: &Query, plan: Arc<Plan>, unsampled: Vec<usize>) -> Result<()> {
+        let (source, client, env) = (plan.inputs[0].source.clone(), &self.cluster.client, self.cluster.env());
+        let alias = &query.from.alias.as_ref().unwrap_or(&query.from.name).text;
+        let mut bounds =
+            Bounds::new(query.filter.as_ref(), &source, &Scope::new(source.scope_columns(alias)), &env);
+        // other writers may partition and spell keys differently
+        if source.kind == SourceKind::Stream || self.catalogue.writers(&source.name).next().is_none() {
+            bounds.key = None;
+        }
+        let mut scanner = Scanner::new(plan.clone(), self.limits, env, self.cluster.surroundings().problems)?;
+        scanner.unseen = unsampled;
+        let ranges = ranges(client, &source.topic, &bounds).await?;
+        let (mut done, total) = (0, ranges.iter().map(|(_, range)| range.end.abs_diff(range.start)).sum());
+        self.send_columns(&plan).await;
+        // in a copy, keys are equal only if their bytes are, and it starts where the partition does
+        let is_whole = *bounds.time.start() <= 0 && *bounds.offset.start() <= 0;
+        let is_copied =
+            source.kind == SourceKind::Table && source.key.format.in_registry().is_none() && is_whole;
+        let copies =
+            self.tables.filter(|_| is_copied).map(|it| (it.clone(), bounds.key.clone().unwrap_or_default()));
+        let (sender, mut chunks) = mpsc::channel(1);
+        client.runtime().spawn(
+            Lane::Data,
+            "sql fetch",
+            fetch(client.clone(), source.topic.clone(), ranges, copies, sender),
+        );
+        let can_match = |record: &&Record| match &bounds.key {
+            Some(key) => record.key.as_ref().is_some_and(|own| own.starts_with(key)),
+            None => source.kind == SourceKind::Table || bounds.time.contains(&record.timestamp.get()),
+        };
+        while !scanner.is_complete()
+            && let Some(chunk) = chunks.recv().await.transpose()?
+        {
+            for record in chunk.records.iter().filter(can_match) {
+                while let Some(id) = scanner.feed(chunk.partition, record)? {
+                    learn_schema(&**self.cluster, id, &mut scanner.known).await?;
+                }
+                if scanner.is_complete() {
+                    break;
+                } else if scanner.is_full() {
+                    self.send_rows(&plan, scanner.take(), false).await;
+                }
+            }
+            if chunk.is_last {
+                scanner.end_partition()?;
+            }
+            done += chunk.offsets;
+            self.send_rows(&plan, scanner.take(), false).await;
+            self.send(Event::Progress { done, total }).await;
+        }
+        scanner.finish()?;
+        self.send_rows(&plan, scanner.take(), false).await;
+        for slot in scanner.unseen.iter().filter(|_| done > 0) {
+            let name = &source.columns[slot - source.first_slot()].name;
+            self.send(Event::Warning(format!("No record that was read has a value for the field {name}.")))
+                .await;
+        }
+        self.send_problems(&scanner.problems).await;
+        Ok(())
+    }
+}

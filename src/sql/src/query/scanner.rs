@@ -1,0 +1,289 @@
+//! Computes the result of a query from the records of one topic, partition after partition. Pure.
+//!
+//! It holds one row for each group, the rows that wait to be sorted, and for a table the matching rows of one partition.
+
+use std::cmp::Ordering;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use milena_client::Record;
+use milena_schema::SchemaId;
+use milena_sql_core::ast::{ColumnRole, SourceKind, WindowKind};
+use milena_sql_core::{Env, Value};
+use milena_streams::WINDOWS_PER_RECORD_MAX;
+
+use crate::error::{Result, refuse};
+use crate::format::{KnownSchemas, Unread};
+use crate::plan::{Grouping, Plan, Problems, Raw, Row, RowReader, Sort};
+use crate::settings::Limits;
+
+/// What an entry of a map or list needs besides its values.
+const ENTRY_BYTES: usize = 128;
+/// Aggregates grow, so the groups are measured again after this much input, or after a quarter of their size.
+const MEASURE_AFTER_BYTES: usize = 1 << 20;
+
+struct Group {
+    state: Row,
+    window: Option<[i64; 2]>,
+}
+
+fn size(row: &[Value]) -> usize {
+    ENTRY_BYTES + row.iter().map(Value::size).sum::<usize>()
+}
+
+pub struct Scanner {
+    plan: Arc<Plan>,
+    reader: RowReader,
+    limits: Limits,
+    env: Env,
+    pub known: KnownSchemas,
+    pub problems: Problems,
+    /// Slots that have been NULL in every record.
+    pub unseen: Vec<usize>,
+    row: Row,
+    key: Vec<u8>,
+    /// For a table: the slots that identify a row.
+    table_key: Option<Vec<usize>>,
+    latest: BTreeMap<Vec<u8>, Row>,
+    groups: BTreeMap<Vec<u8>, Group>,
+    /// The values to sort by, then the selected ones.
+    unsorted: Vec<Row>,
+    /// The memory of `latest`, `groups` and `unsorted`.
+    held: [usize; 3],
+    unmeasured: usize,
+    /// Results for the caller to take.
+    pub ready: Vec<Row>,
+    ready_bytes: usize,
+    results: u64,
+}
+
+impl Scanner {
+    pub fn new(plan: Arc<Plan>, limits: Limits, env: Env, problems: Problems) -> Result<Scanner> {
+        let (source, mut wanted) = (&plan.inputs[0].source, plan.wanted());
+        let table_key = Vec::from_iter((3..source.first_slot()).chain(source.slots(ColumnRole::Key)));
+        let table_key = Some(table_key).filter(|_| source.kind == SourceKind::Table);
+        wanted.extend(table_key.iter().flatten());
+        if let Some(window) = plan.grouping.as_ref().and_then(|grouping| grouping.window)
+            && let WindowKind::Hopping { size_ms, advance_ms } = window.kind
+            && size_ms / advance_ms > WINDOWS_PER_RECORD_MAX
+        {
+            refuse!(window.at; "A record can fall in at most {WINDOWS_PER_RECORD_MAX} windows.");
+        }
+        Ok(Scanner {
+            reader: RowReader::new(source, Some(&wanted))?,
+            limits,
+            env,
+            known: KnownSchemas::new(),
+            problems,
+            unseen: Vec::new(),
+            row: Row::new(),
+            key: Vec::new(),
+            table_key,
+            latest: BTreeMap::new(),
+            groups: BTreeMap::new(),
+            unsorted: Vec::new(),
+            held: [0; 3],
+            unmeasured: 0,
+            ready: Vec::new(),
+            ready_bytes: 0,
+            results: 0,
+            plan,
+        })
+    }
+
+    /// Whether `LIMIT` is reached.
+    #[inline]
+    pub fn is_complete(&self) -> bool {
+        self.plan.limit.is_some_and(|limit| self.results >= limit)
+    }
+
+    /// Returns a schema that has to be known before this record is fed again.
+    #[inline]
+    pub fn feed(&mut self, partition: i32, record: &Record) -> Result<Option<SchemaId>> {
+        let has_value = match self.reader.read(Raw::of(partition, record), &self.known, &mut self.row) {
+            Ok(has_value) => has_value,
+            Err(Unread::NeedsSchema(id)) => return Ok(Some(id)),
+            Err(Unread::Invalid(why)) => {
+                self.problems
+                    .report(format_args!("partition {partition} offset {} is skipped: {why}", record.offset));
+                return Ok(None);
+            }
+        };
+        if !self.unseen.is_empty() {
+            self.unseen.retain(|slot| self.row[*slot].is_null());
+        }
+        self.unmeasured += ENTRY_BYTES + record.value.as_ref().map_or(0, |value| value.len());
+        self.env.offset = record.timestamp.get();
+        let passes = has_value && self.problems.test(self.plan.filter.as_ref(), &self.row, &self.env);
+        if let Some(slots) = &self.table_key {
+            self.key.clear();
+            slots.iter().for_each(|slot| self.row[*slot].encode_key(&mut self.key));
+            self.held[0] -= self.latest.remove(&self.key).map_or(0, |row| self.key.len() + size(&row));
+            if passes && record.key.is_some() {
+                self.held[0] += self.key.len() + size(&self.row);
+                self.latest.insert(self.key.clone(), self.row.clone());
+                self.check_memory()?;
+            }
+        } else if passes {
+            let row = std::mem::take(&mut self.row);
+            self.accept(&row)?;
+            self.row = row;
+        }
+        Ok(None)
+    }
+
+    /// The rows of a table are final only now.
+    pub fn end_partition(&mut self) -> Result<()> {
+        self.held[0] = 0;
+        let mut rows = Vec::from_iter(std::mem::take(&mut self.latest).into_values());
+        let slots = self.table_key.clone().unwrap_or_default();
+        rows.sort_by(|one, other| slots.iter().map(|at| &one[*at]).cmp(slots.iter().map(|at| &other[*at])));
+        rows.into_iter().try_for_each(|row| self.accept(&row))
+    }
+
+    fn check_memory(&self) -> Result<()> {
+        self.limits.check_memory(self.held.iter().sum::<usize>() + self.ready_bytes)
+    }
+
+    #[inline]
+    fn accept(&mut self, row: &[Value]) -> Result<()> {
+        if self.plan.table_functions.is_empty() {
+            return self.aggregate(row);
+        }
+        self.plan.explode(row.to_vec(), &self.env, &self.problems).try_for_each(|row| self.aggregate(&row))
+    }
+
+    #[inline]
+    fn aggregate(&mut self, row: &[Value]) -> Result<()> {
+        let Some(grouping) = &self.plan.grouping else { return self.select(row) };
+        self.key.clear();
+        for key in &grouping.keys {
+            match key.as_column() {
+                Some(slot) => row[slot].encode_key(&mut self.key),
+                None => self.problems.eval(key, row, &self.env).encode_key(&mut self.key),
+            }
+        }
+        let length = self.key.len();
+        for window in windows(grouping, row[0].as_i64().unwrap_or(0)) {
+            if let Some([start, _]) = window {
+                self.key.truncate(length);
+                self.key.extend(start.to_be_bytes());
+            }
+            if let Some(group) = self.groups.get_mut(&self.key) {
+                grouping.add(&mut group.state, row, &self.env, &self.problems);
+                continue;
+            }
+            let keys = grouping.keys.iter().map(|key| key.eval(row, &self.env).unwrap_or_default());
+            let mut state = grouping.start(keys.collect());
+            grouping.add(&mut state, row, &self.env, &self.problems);
+            self.held[1] += self.key.len() + size(&state);
+            self.groups.insert(self.key.clone(), Group { state, window });
+            self.check_memory()?;
+        }
+        if self.unmeasured > MEASURE_AFTER_BYTES.max(self.held[1] / 4) {
+            self.unmeasured = 0;
+            self.held[1] = self.groups.iter().map(|(key, group)| key.len() + size(&group.state)).sum();
+            self.check_memory()?;
+        }
+        Ok(())
+    }
+
+    fn select(&mut self, row: &[Value]) -> Result<()> {
+        if self.is_complete() {
+            return Ok(());
+        }
+        let selected = self.plan.project(row, &self.env, &self.problems);
+        if self.plan.order_by.is_empty() {
+            return self.emit(selected);
+        }
+        let sorts = self.plan.order_by.iter().map(|sort| self.problems.eval(&sort.expr, row, &self.env));
+        let entry = Row::from_iter(sorts.chain(selected));
+        self.held[2] += size(&entry);
+        self.unsorted.push(entry);
+        // with a limit, only the best rows so far are kept
+        if self.plan.limit.is_some_and(|limit| self.unsorted.len() as u64 / 2 >= limit.max(256)) {
+            self.sort();
+            self.held[2] = self.unsorted.iter().map(|entry| size(entry)).sum();
+        }
+        self.check_memory()
+    }
+
+    fn sort(&mut self) {
+        self.unsorted.sort_by(|one, other| compare(&self.plan.order_by, one, other));
+        self.unsorted.truncate(self.plan.limit.and_then(|limit| limit.try_into().ok()).unwrap_or(usize::MAX));
+    }
+
+    fn emit(&mut self, row: Row) -> Result<()> {
+        if self.results >= self.limits.rows {
+            return Err(self.limits.too_many_rows());
+        }
+        self.results += 1;
+        self.ready_bytes += size(&row);
+        self.ready.push(row);
+        self.check_memory()
+    }
+
+    /// Whether the caller should take the results before it feeds more.
+    #[inline]
+    pub fn is_full(&self) -> bool {
+        self.ready_bytes > (self.limits.memory / 4).min(1 << 20)
+    }
+
+    pub fn take(&mut self) -> Vec<Row> {
+        self.ready_bytes = 0;
+        std::mem::take(&mut self.ready)
+    }
+
+    /// After the last partition: makes the remaining results ready.
+    pub fn finish(&mut self) -> Result<()> {
+        let plan = self.plan.clone();
+        if let Some(grouping) = &plan.grouping {
+            let mut groups = Vec::from_iter(std::mem::take(&mut self.groups).into_values());
+            if groups.is_empty() && grouping.keys.is_empty() && grouping.window.is_none() {
+                groups.push(Group { state: grouping.start(Row::new()), window: None });
+            }
+            let keys = grouping.keys.len();
+            groups.sort_by(|one, other| {
+                (&one.state[..keys], one.window).cmp(&(&other.state[..keys], other.window))
+            });
+            self.held[1] = 0;
+            for group in groups {
+                let row = grouping.result(&group.state, group.window);
+                if self.problems.test(grouping.having.as_ref(), &row, &self.env) {
+                    self.select(&row)?;
+                }
+            }
+        }
+        self.sort();
+        self.held[2] = 0;
+        std::mem::take(&mut self.unsorted)
+            .into_iter()
+            .try_for_each(|mut it| self.emit(it.split_off(plan.order_by.len())))
+    }
+}
+
+/// The windows that contain `time`; without `WINDOW`, one `None`.
+#[inline]
+fn windows(grouping: &Grouping, time: i64) -> impl Iterator<Item = Option<[i64; 2]>> + use<> {
+    let shape = grouping.window.and_then(|window| match window.kind {
+        WindowKind::Tumbling { size_ms } => Some((size_ms, size_ms)),
+        WindowKind::Hopping { size_ms, advance_ms } => Some((size_ms, advance_ms)),
+        WindowKind::Session { .. } => None,
+    });
+    let sized = move |start: i64, size: i64| Some([start, start.saturating_add(size)]);
+    let last = shape.and_then(|(size, advance)| sized(time.max(0) / advance * advance, size));
+    std::iter::successors(Some(last), move |later| {
+        let ([start, _], (size, advance)) = later.zip(shape)?;
+        let start = start - advance;
+        (start >= 0 && start.saturating_add(size) > time).then(|| sized(start, size))
+    })
+}
+
+fn compare(sorts: &[Sort], one: &[Value], other: &[Value]) -> Ordering {
+    let mut orders = sorts.iter().zip(one.iter().zip(other)).map(|(sort, (one, other))| {
+        // NULL is the greatest value
+        let is_reversed = if one.is_null() || other.is_null() { sort.nulls_first } else { sort.descending };
+        if is_reversed { other.cmp(one) } else { one.cmp(other) }
+    });
+    orders.find(|order| order.is_ne()).unwrap_or(Ordering::Equal)
+}

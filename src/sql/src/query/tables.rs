@@ -1,0 +1,116 @@
+//! A server's copies of the last record of each key of tables, so that a pull query fetches only what is new.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use milena_client::{Client, Header, Offset, PartitionIndex, Record, TopicName};
+use milena_runtime::sync::Mutex;
+use milena_runtime::{Runtime, Shared};
+use milena_types::{Instant, TopicId};
+
+use super::scan::options;
+use crate::error::Result;
+
+/// A copy is dropped after this time without use, long before compaction removes a tombstone that it has not seen.
+const IDLE_MAX: Duration = Duration::from_secs(600);
+const ENTRY_BYTES: usize = 256;
+
+#[derive(Default)]
+struct Copy {
+    next: i64,
+    records: BTreeMap<Bytes, Record>,
+    bytes: usize,
+}
+
+struct Entry {
+    /// `None`: the partition did not fit.
+    copy: Option<Arc<Mutex<Copy>>>,
+    bytes: usize,
+    used: Instant,
+}
+
+pub struct Tables {
+    partitions: Shared<BTreeMap<(TopicName, TopicId, i32), Entry>>,
+    bytes_max: usize,
+}
+
+fn size(record: &Record) -> usize {
+    let length = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
+    let headers = record.headers.iter().map(|header| ENTRY_BYTES + header.key.len() + length(&header.value));
+    ENTRY_BYTES + length(&record.key) + length(&record.value) + headers.sum::<usize>()
+}
+
+impl Copy {
+    /// It copies the bytes, which would keep their whole fetch in memory.
+    fn apply(&mut self, record: &Record) {
+        let own = |bytes: &Option<Bytes>| bytes.as_deref().map(Bytes::copy_from_slice);
+        let Some(key) = own(&record.key) else { return };
+        self.bytes -= self.records.remove(&key).as_ref().map_or(0, size);
+        if record.value.is_some() {
+            let header = |it: &Header| Header { key: Bytes::copy_from_slice(&it.key), value: own(&it.value) };
+            let (value, headers) = (own(&record.value), record.headers.iter().map(header).collect());
+            self.bytes += size(record);
+            self.records.insert(key.clone(), Record { key: Some(key), value, headers, ..*record });
+        }
+    }
+}
+
+impl Tables {
+    pub fn new(runtime: &Runtime, bytes_max: usize) -> Tables {
+        Tables { partitions: runtime.shared(BTreeMap::new()), bytes_max }
+    }
+
+    /// The last record of each key that starts with `prefix`, if its offset is at least the start of `offsets`. `None` if
+    /// the partition does not fit in memory. The future may be dropped.
+    pub async fn latest(
+        &self,
+        client: &Client,
+        topic: &TopicName,
+        partition: i32,
+        offsets: &Range<i64>,
+        prefix: Bytes,
+    ) -> Result<Option<Vec<Record>>> {
+        let Some(id) =
+            client.describe_topics(std::slice::from_ref(topic)).await?.topics.get(topic).map(|it| it.id)
+        else {
+            return Ok(None);
+        };
+        let (name, now) = ((topic.clone(), id, partition), client.runtime().clock.now());
+        let found = self.partitions.with_now(|all| {
+            all.retain(|_, entry| now.since(entry.used) < IDLE_MAX);
+            let entry = all.entry(name.clone()).or_insert_with(|| Entry {
+                copy: Some(Arc::default()),
+                bytes: 0,
+                used: now,
+            });
+            entry.copy.clone().inspect(|_| entry.used = now)
+        });
+        let Some(copy) = found else { return Ok(None) };
+        let mut copy = copy.lock().await;
+        while copy.next < offsets.end {
+            let fetched = client
+                .fetch(topic, PartitionIndex(partition), Offset(copy.next.max(offsets.start)), &options())
+                .await?;
+            fetched.records.iter().for_each(|record| copy.apply(record));
+            copy.next = fetched.next_offset.get();
+            let fits = self.partitions.with_now(|all| {
+                let total = all.values().map(|entry| entry.bytes).sum::<usize>() + copy.bytes;
+                let Some(entry) = all.get_mut(&name) else { return false };
+                entry.copy.take_if(|_| total - entry.bytes > self.bytes_max);
+                entry.bytes = if entry.copy.is_some() { copy.bytes } else { 0 };
+                entry.copy.is_some()
+            });
+            if !fits {
+                return Ok(None);
+            }
+        }
+        let matching = copy.records.range(prefix.clone()..).take_while(|(key, _)| key.starts_with(&prefix));
+        let mut records =
+            Vec::from_iter(matching.map(|(_, it)| it).filter(|it| it.offset.get() >= offsets.start).cloned());
+        records.sort_by_key(|record| record.offset);
+        Ok(Some(records))
+    }
+}

@@ -1,0 +1,124 @@
+//! Runs all tasks of a topology in memory, for a push query. It needs no group and no internal topics, and leaves nothing
+//! behind.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::ops::Bound;
+
+use bytes::Bytes;
+use milena_client::{Offset, Record, Timestamp, TopicName, partition_of_key};
+use milena_runtime::{Runtime, Shared};
+use milena_streams::{MemoryStore, Output, Read, Store, Task, TaskOptions, Topology};
+
+use crate::error::{Error, Result};
+use crate::plan::{Row, Target};
+
+/// What an entry of a store needs besides its bytes.
+const ENTRY_BYTES: usize = 96;
+
+/// A store that adds its size to a total.
+struct Measured {
+    store: MemoryStore,
+    total: Shared<usize>,
+    /// Segments below this one are dropped.
+    expired: u64,
+}
+
+fn size(key: &[u8], value: &[u8]) -> usize {
+    ENTRY_BYTES + key.len() + value.len()
+}
+
+impl Store for Measured {
+    fn get(&self, key: &[u8]) -> Read<'_, Option<Bytes>> {
+        self.store.get(key)
+    }
+
+    fn scan(
+        &self,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        reverse: bool,
+        limit: usize,
+    ) -> Read<'_, Vec<(Bytes, Bytes)>> {
+        self.store.scan(from, to, reverse, limit)
+    }
+
+    fn put(&mut self, key: &[u8], value: Option<&[u8]>) {
+        let old = if let Read::Ready(Ok(Some(old))) = self.store.get(key) { size(key, &old) } else { 0 };
+        self.total.with_now(|total| *total = *total + value.map_or(0, |value| size(key, value)) - old);
+        self.store.put(key, value);
+    }
+
+    fn expire(&mut self, segment: u64) {
+        if segment <= std::mem::replace(&mut self.expired, segment) {
+            return;
+        }
+        let end = segment.to_be_bytes();
+        let Read::Ready(Ok(old)) =
+            self.store.scan(Bound::Unbounded, Bound::Excluded(&end), false, usize::MAX)
+        else {
+            return;
+        };
+        old.iter().for_each(|(key, _)| self.put(key, None));
+    }
+}
+
+pub struct Tasks {
+    topology: Topology,
+    /// For each source topic: its subtopology, its position among the sources of that, and its partitions.
+    routes: BTreeMap<TopicName, (usize, usize, i32)>,
+    tasks: BTreeMap<(usize, i32), Task>,
+    bytes: Shared<usize>,
+}
+
+impl Tasks {
+    /// `partitions` has the counts of the topics that are not internal.
+    pub fn new(runtime: &Runtime, topology: Topology, partitions: &BTreeMap<TopicName, i32>) -> Tasks {
+        let mut routes = BTreeMap::new();
+        for (id, part) in topology.subtopologies().iter().enumerate() {
+            let own = part.sources.iter().filter_map(|source| partitions.get(&source.topic)).max();
+            let count = *own.or(partitions.values().max()).unwrap_or(&1);
+            routes.extend(
+                part.sources.iter().enumerate().map(|(at, it)| (it.topic.clone(), (id, at, count.max(1)))),
+            );
+        }
+        Tasks { topology, routes, tasks: BTreeMap::new(), bytes: runtime.shared(0) }
+    }
+
+    /// The memory of the stores.
+    pub fn bytes(&self) -> usize {
+        self.bytes.with_now(|bytes| *bytes)
+    }
+
+    /// Processes a record and all that it causes. Each result says whether its row is deleted.
+    pub async fn process(
+        &mut self,
+        topic: TopicName,
+        partition: i32,
+        record: Record,
+        results: &mut Vec<(Row, bool)>,
+    ) -> Result<()> {
+        let mut waiting = VecDeque::from([(topic, partition, record)]);
+        while let Some((topic, partition, record)) = waiting.pop_front() {
+            let Some(&(id, source, _)) = self.routes.get(&topic) else { continue };
+            let task = self.tasks.entry((id, partition)).or_insert_with(|| {
+                let store =
+                    || Measured { store: MemoryStore::default(), total: self.bytes.clone(), expired: 0 };
+                Task::new(&self.topology, id, partition, &mut |_| Box::new(store()), TaskOptions::default())
+            });
+            let input = task.parse(source, record);
+            task.process(input, 0).await.map_err(|error| Error::Unavailable(error.to_string()))?;
+            for Output { topic, key, value, timestamp, headers, partition, partition_key } in task.drain() {
+                let Some(&(.., count)) = self.routes.get(&topic) else {
+                    results.extend(Target::client_row(key.as_deref(), value.as_deref()));
+                    continue;
+                };
+                let by_key =
+                    partition_key.as_ref().or(key.as_ref()).map(|key| partition_of_key(key, count).get());
+                let record =
+                    Record { offset: Offset::ZERO, timestamp: Timestamp(timestamp), key, value, headers };
+                waiting.push_back((topic, partition.or(by_key).unwrap_or(0), record));
+            }
+        }
+        Ok(())
+    }
+}

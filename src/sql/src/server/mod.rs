@@ -1,0 +1,137 @@
+//! The server: statements, persistent queries, and ksqlDB's REST API.
+
+mod connectors;
+mod describe;
+mod queries;
+mod rest;
+mod results;
+mod statements;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use milena_client::registry::Registry;
+use milena_client::{Client, ClientConfig, HostPort, Producer, ProducerConfig};
+use milena_runtime::{Lane, Runtime, Shared};
+
+use crate::catalogue::Catalogue;
+use crate::error::Error;
+use crate::log::Log;
+use crate::query::Tables;
+use crate::services::Cluster;
+use crate::settings::{Properties, Session, Settings};
+
+/// How often the log is checked for the statements of other servers.
+const FOLLOW_INTERVAL: Duration = Duration::from_millis(500);
+
+/// One server of a service. It answers requests as a [`milena_http::Service`].
+pub struct Server {
+    runtime: Runtime,
+    this: Weak<Server>,
+    settings: Settings,
+    cluster: Arc<Cluster>,
+    producer: Producer,
+    log: Log,
+    tables: Arc<Tables>,
+    /// The persistent queries, by their application ids.
+    running: Shared<BTreeMap<String, Arc<queries::Running>>>,
+    /// The queries that clients wait for, by their ids.
+    transient: Shared<BTreeMap<String, results::Transient>>,
+    phase: Shared<Phase>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Phase {
+    Loading,
+    Ready,
+    Stopping,
+}
+
+pub(crate) fn connect(runtime: &Runtime, bootstrap: Vec<HostPort>, settings: &Settings) -> Arc<Cluster> {
+    let config = ClientConfig {
+        client_id: "milena-sql".to_owned(),
+        api_timeout: Duration::from_secs(10),
+        allow_auto_create_topics: false,
+        ..ClientConfig::default()
+    };
+    let registry = settings.registry.clone().map(|url| Registry::new(runtime, url));
+    Arc::new(Cluster { client: Client::new(runtime, bootstrap, config), registry })
+}
+
+impl Server {
+    /// A server for the cluster of `bootstrap`. It refuses statements until [`Server::load`] has returned.
+    pub fn new(
+        runtime: &Runtime,
+        bootstrap: Vec<HostPort>,
+        settings: Settings,
+    ) -> Result<Arc<Server>, Error> {
+        let (cluster, topic) = (connect(runtime, bootstrap, &settings), settings.command_topic()?);
+        Ok(Arc::new_cyclic(|this| Server {
+            runtime: runtime.clone(),
+            this: this.clone(),
+            tables: Arc::new(Tables::new(runtime, settings.table_cache_bytes)),
+            settings,
+            producer: Producer::new(&cluster.client, ProducerConfig::default()),
+            log: Log::new(&cluster.client, topic),
+            cluster,
+            running: runtime.shared(BTreeMap::new()),
+            transient: runtime.shared(BTreeMap::new()),
+            phase: runtime.shared(Phase::Loading),
+        }))
+    }
+
+    /// Creates or reads the command topic, and starts the queries. It waits for the brokers as long as it takes, and fails
+    /// if the topic has wrong settings or has lost entries.
+    pub async fn load(self: &Arc<Self>) -> Result<(), Error> {
+        let mut logged = String::new();
+        loop {
+            let created = self.log.create(&self.cluster, self.settings.replicas).await;
+            match if created.is_ok() { self.log.catch_up().await.map(drop) } else { created } {
+                Ok(()) => break,
+                Err(Error::Unavailable(reason)) if reason == logged => {}
+                Err(Error::Unavailable(reason)) => {
+                    tracing::warn!("the SQL server waits for its command topic: {reason}");
+                    logged = reason;
+                }
+                Err(error) => return Err(error),
+            }
+            self.runtime.sleep(FOLLOW_INTERVAL).await;
+        }
+        self.phase.with_now(|phase| *phase = Phase::Ready.max(*phase));
+        let server = self.clone();
+        self.runtime.spawn(Lane::Data, "sql follower", async move {
+            while !server.is_stopping() {
+                server.start_queries();
+                server.runtime.sleep(FOLLOW_INTERVAL).await;
+                if let Err(error) = server.log.catch_up().await {
+                    tracing::debug!("cannot read the command topic: {error}");
+                }
+            }
+        });
+        Ok(())
+    }
+
+    /// Ends the queries of clients. The persistent queries commit and leave their groups, so that other servers continue
+    /// them at once.
+    pub async fn stop(&self) {
+        self.phase.with_now(|phase| *phase = Phase::Stopping);
+        self.transient.with_now(BTreeMap::clear);
+        self.log.changed.raise();
+        self.log.changed.until(|| self.running.with_now(|running| running.is_empty())).await;
+    }
+
+    fn is_stopping(&self) -> bool {
+        self.phase.with_now(|phase| *phase == Phase::Stopping)
+    }
+
+    fn is_ready(&self) -> bool {
+        self.phase.with_now(|phase| *phase == Phase::Ready)
+    }
+
+    /// What holds for the statements of a session.
+    fn properties(&self, catalogue: &Catalogue, session: &Session) -> Properties {
+        let layers = [&self.settings.properties, &catalogue.system, &session.properties];
+        layers.into_iter().flatten().map(|(key, value)| (key.clone(), value.clone())).collect()
+    }
+}

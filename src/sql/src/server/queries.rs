@@ -1,0 +1,226 @@
+//! Keeps the persistent queries of the catalogue running on this server. Each is a Streams application, whose tasks all
+//! servers of the service share.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_client::{CommittedOffset, CommittedOffsets, Offset, PartitionIndex, TopicName, TopicPartition};
+use milena_runtime::{EntryKind, Lane, Shared, io, select};
+use milena_streams::Streams;
+use milena_types::ErrorCode;
+
+use super::Server;
+use crate::catalogue::Persistent;
+use crate::error::{Error, Result, refuse};
+use crate::plan::{Problems, Surroundings};
+use crate::prepare::persistent_topology;
+
+const BACKOFF_MIN: Duration = Duration::from_secs(1);
+const BACKOFF_MAX: Duration = Duration::from_secs(60);
+/// How often the group of a terminated query is deleted in vain, a second apart, while other servers leave it.
+const DELETE_ATTEMPTS: usize = 10;
+
+/// A query on this server.
+pub struct Running {
+    pub problems: Problems,
+    pub report: Shared<Report>,
+}
+
+#[derive(Clone, Default)]
+pub struct Report {
+    /// With the sequence number of the command that it runs.
+    instance: Option<(i64, Arc<Streams>)>,
+    /// Why it does not run, and since when.
+    pub error: Option<(String, i64)>,
+}
+
+impl Report {
+    pub fn streams(&self, sequence: i64) -> Option<Arc<Streams>> {
+        self.instance.clone().filter(|(own, _)| *own == sequence).map(|(_, streams)| streams)
+    }
+}
+
+impl Server {
+    /// The id of its group, as in ksqlDB. An id that the user chose can occur twice, so it gets a suffix.
+    pub(super) fn application_id(&self, query: &Persistent) -> String {
+        let is_chosen = query.is_insert && query.id != format!("INSERTQUERY_{}", query.sequence);
+        let suffix = if is_chosen && query.command.foreign_query_id.is_none() {
+            format!("_{}", query.sequence)
+        } else {
+            String::new()
+        };
+        format!("_confluent-ksql-{}query_{}{suffix}", self.settings.service_id, query.id)
+    }
+
+    /// Starts a task for each query that has none.
+    pub(super) fn start_queries(self: &Arc<Self>) {
+        for query in self.log.catalogue().queries.values().filter(|_| !self.is_stopping()) {
+            let application = self.application_id(query);
+            self.running.with_now(|running| {
+                running.entry(application.clone()).or_insert_with(|| {
+                    let report = self.runtime.shared(Report::default());
+                    let running =
+                        Arc::new(Running { problems: Problems::new(&self.runtime, Some(&query.id)), report });
+                    self.runtime.spawn(
+                        Lane::Data,
+                        "sql query",
+                        self.clone().supervise(query.id.clone(), application, running.clone()),
+                    );
+                    running
+                });
+            });
+        }
+    }
+
+    async fn supervise(self: Arc<Self>, id: String, application: String, running: Arc<Running>) {
+        let current = || {
+            self.log.catalogue().queries.get(&id).filter(|it| self.application_id(it) == application).cloned()
+        };
+        let mut backoff = BACKOFF_MIN;
+        while let Some(query) = current().filter(|_| !self.is_stopping()) {
+            let is_outdated = || {
+                self.is_stopping()
+                    || current()
+                        .is_none_or(|it| (it.sequence, it.is_paused) != (query.sequence, query.is_paused))
+            };
+            if query.is_paused {
+                self.log.changed.until(is_outdated).await;
+                continue;
+            }
+            let started = self.runtime.clock.now();
+            let Err(error) =
+                self.run_query(&query, &application, &running, self.log.changed.until(is_outdated)).await
+            else {
+                continue;
+            };
+            if self.runtime.clock.now().since(started) > BACKOFF_MAX {
+                backoff = BACKOFF_MIN;
+            }
+            if !is_outdated() {
+                tracing::warn!("query {id} has failed, and starts again in {backoff:?}: {error}");
+            }
+            running
+                .report
+                .with_now(|report| report.error = Some((error.to_string(), self.runtime.clock.wall().get())));
+            _ = self.runtime.timeout(backoff, self.log.changed.until(is_outdated)).await;
+            backoff = (backoff * 2).min(BACKOFF_MAX);
+        }
+        self.running.with_now(|running| running.remove(&application));
+        self.log.changed.raise();
+        if current().is_none()
+            && let Err(error) = self.clean_up(&application).await
+        {
+            tracing::warn!(
+                "the group, internal topics or files of the terminated query {id} remain: {error}"
+            );
+        }
+    }
+
+    /// Runs it until it fails, or until `outdated`.
+    async fn run_query(
+        &self,
+        query: &Persistent,
+        application: &str,
+        running: &Running,
+        outdated: impl Future,
+    ) -> Result<()> {
+        if query.command.foreign_query_id.is_some() && query.plan.has_state() {
+            refuse!(
+                "ksqlDB started this query, and its state cannot be taken over. Drop its sink and create it again."
+            );
+        }
+        let failed = |error: milena_streams::StreamsError| Error::Unavailable(error.to_string());
+        let around = Surroundings { services: self.cluster.clone(), problems: running.problems.clone() };
+        let topology = persistent_topology(application, query, &around).await?;
+        self.commit_start(query, application).await?;
+        let config = self.settings.streams_config(&query.command.properties)?;
+        let streams = Arc::new(Streams::start(&self.cluster.client, topology, config).await.map_err(failed)?);
+        running.report.with_now(|report| {
+            *report = Report { instance: Some((query.sequence, streams.clone())), error: None }
+        });
+        select! {
+            _ = outdated => {}
+            _ = streams.until_stopped() => {}
+        }
+        let closed = streams.close().await;
+        running.report.with_now(|report| report.instance = None);
+        closed.map_err(failed)
+    }
+
+    /// Gives the group the offsets that the topics had at the time of the statement, unless it has some.
+    async fn commit_start(&self, query: &Persistent, application: &str) -> Result<()> {
+        let (client, mut offsets) = (&self.cluster.client, CommittedOffsets::new());
+        for (topic, partition, offset) in &query.command.start_offsets {
+            let at = TopicPartition {
+                topic: crate::catalogue::define::topic_name(topic)?,
+                partition: PartitionIndex(*partition),
+            };
+            offsets.insert(at, CommittedOffset::new(Offset(*offset)));
+        }
+        if offsets.is_empty() {
+            return Ok(());
+        }
+        match client.committed_offsets(&[application]).await?.remove(application) {
+            Some(Ok(committed)) if !committed.is_empty() => Ok(()),
+            Some(Err(error)) if error.code() != Some(ErrorCode::GroupIdNotFound) => Err(error.into()),
+            // it fails if another server has joined, which has then committed them
+            _ => client
+                .alter_offsets(application, &offsets)
+                .await?
+                .pop()
+                .map_or(Ok(()), |(_, error)| Err(error.into())),
+        }
+    }
+
+    async fn clean_up(&self, application: &str) -> Result<()> {
+        let client = &self.cluster.client;
+        self.remove_state(application).await.map_err(|error| Error::Unavailable(error.to_string()))?;
+        for attempt in 1..=DELETE_ATTEMPTS {
+            match client.delete_groups(&[application]).await?.remove(application) {
+                Some(Err(error))
+                    if error.code() == Some(ErrorCode::NonEmptyGroup) && attempt < DELETE_ATTEMPTS =>
+                {
+                    self.runtime.sleep(Duration::from_secs(1)).await;
+                }
+                Some(Err(error)) if error.code() != Some(ErrorCode::GroupIdNotFound) => {
+                    return Err(error.into());
+                }
+                _ => break,
+            }
+        }
+        let prefix = format!("{application}-");
+        let own: Vec<TopicName> = client
+            .list_topics()
+            .await?
+            .topics
+            .into_keys()
+            .filter(|it| it.as_str().starts_with(&prefix))
+            .collect();
+        if !own.is_empty() {
+            client.delete_topics(&own).await?;
+        }
+        Ok(())
+    }
+
+    async fn remove_state(&self, application: &str) -> io::Result<()> {
+        let disk = self.runtime.storage.attach(&self.settings.streams.state_dir, true).await?;
+        let (mut directories, mut next) = (vec![application.to_owned()], 0);
+        while let Some(directory) = directories.get(next).cloned() {
+            let entries = match disk.list(&directory).await {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+                entries => entries?,
+            };
+            for entry in entries {
+                match (format!("{directory}/{}", entry.name), entry.kind) {
+                    (path, EntryKind::Directory) => directories.push(path),
+                    (path, _) => disk.remove(&path).await?,
+                }
+            }
+            next += 1;
+        }
+        for directory in directories.iter().rev() {
+            disk.remove_dir(directory).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,230 @@
+//! The routes of ksqlDB's REST API.
+
+use milena_http::{Request, Response, Service, StatusCode, Target, response};
+use milena_runtime::BoxFuture;
+use milena_sql_core::ast::{Name, Statement};
+use milena_sql_core::{Context, Parsed, parse};
+use serde_json::{Map, Value as Json, json};
+
+use super::Server;
+use super::results::Shape;
+use crate::catalogue::Catalogue;
+use crate::error::{Error, Result, refuse};
+use crate::insert;
+use crate::prepare::row_writer;
+use crate::settings::{Session, check_key, properties_of};
+
+/// The release of ksqlDB whose API this is. Its clients compare it with their own.
+const VERSION: &str = "0.29.0";
+
+pub fn error_entity(error: &Error) -> (StatusCode, Json) {
+    let (status, code) = match error {
+        Error::Statement(_) => (StatusCode::BAD_REQUEST, 40001),
+        Error::Unavailable(_) => (StatusCode::SERVICE_UNAVAILABLE, 50300),
+        Error::Assertion(_) => (StatusCode::EXPECTATION_FAILED, 41700),
+    };
+    (status, json!({ "@type": "generic_error", "error_code": code, "message": error.to_string() }))
+}
+
+fn reply(status: StatusCode, body: &Json) -> Response {
+    response(status, "application/json", body.to_string())
+}
+
+/// The text of a statement for a response. That of a connector can hold passwords.
+fn shown(parsed: &Parsed) -> String {
+    match &parsed.statement {
+        Statement::CreateConnector { name, .. } => format!("CREATE CONNECTOR {name} WITH (...);"),
+        _ => parsed.text.clone(),
+    }
+}
+
+fn statement_error(error: &Error, text: &str, entities: Vec<Json>) -> Response {
+    let (status, mut body) = error_entity(error);
+    (body["@type"], body["statementText"], body["entities"]) =
+        (json!("statement_error"), json!(text), entities.into());
+    reply(status, &body)
+}
+
+fn json_of(body: &[u8]) -> Result<Json> {
+    serde_json::from_slice(body)
+        .map_err(|error| Error::new(format!("The request is not valid JSON: {error}.")))
+}
+
+/// The statements of a request, and their session. `/query-stream` has other names for both.
+fn statements(body: &[u8], catalogue: &Catalogue) -> Result<(Vec<Parsed>, Session)> {
+    let (request, mut session) = (json_of(body)?, Session::default());
+    let Some(text) = request["ksql"].as_str().or(request["sql"].as_str()) else {
+        refuse!("The request has no statements in \"ksql\" or \"sql\".");
+    };
+    for (key, value) in
+        properties_of(&request["streamsProperties"]).iter().chain(&properties_of(&request["properties"]))
+    {
+        session.set(key, value)?;
+    }
+    properties_of(&request["sessionVariables"]).iter().for_each(|(name, value)| session.define(name, value));
+    Ok((
+        parse(text, &Context { variables: session.variables.clone(), types: catalogue.types.clone() })?,
+        session,
+    ))
+}
+
+impl Server {
+    async fn ksql(&self, body: &[u8]) -> Result<Response> {
+        let (statements, mut session) = match statements(body, &*self.log.catch_up().await?) {
+            Ok(parsed) => parsed,
+            Err(error) => return Ok(statement_error(&error, "", Vec::new())),
+        };
+        let mut entities = Vec::new();
+        for parsed in &statements {
+            match self.execute(parsed, &mut session).await {
+                Ok(entity) => entities.extend(entity.map(|mut entity| {
+                    (entity["statementText"], entity["warnings"]) = (json!(shown(parsed)), json!([]));
+                    entity
+                })),
+                Err(error) => return Ok(statement_error(&error, &shown(parsed), entities)),
+            }
+        }
+        Ok(reply(StatusCode::OK, &entities.into()))
+    }
+
+    async fn query(&self, body: &[u8], shape: Shape) -> Result<Response> {
+        let catalogue = self.log.catch_up().await?;
+        let (mut statements, session) = statements(body, &catalogue)?;
+        let (Some(parsed), true, Some(this)) = (statements.pop(), statements.is_empty(), self.this.upgrade())
+        else {
+            refuse!("Expected exactly one statement.");
+        };
+        let text = shown(&parsed);
+        Ok(this
+            .stream(parsed, catalogue, session, shape)
+            .await
+            .unwrap_or_else(|error| statement_error(&error, &text, Vec::new())))
+    }
+
+    /// The rows arrive with the request, so they are acknowledged together. The first bad row ends the insert.
+    async fn inserts(&self, body: &[u8]) -> Result<Response> {
+        let mut lines = body.split(|byte| *byte == b'\n').filter(|line| !line.trim_ascii().is_empty());
+        let arguments = json_of(lines.next().unwrap_or_default())?;
+        let Some(target) = arguments["target"].as_str() else {
+            refuse!("The first line must have the \"target\".")
+        };
+        let quoted = ['`', '"'].iter().find_map(|quote| target.strip_prefix(*quote)?.strip_suffix(*quote));
+        let source =
+            self.log.catch_up().await?.writable(&Name::exact(quoted.unwrap_or(&target.to_uppercase())))?;
+        let (writer, mut sent) = (row_writer(&*self.cluster, &source).await?, Vec::new());
+        for line in lines {
+            sent.push(async { self.insert(&source, &writer, insert::from_json(&source, line)?).await }.await);
+            if sent.last().is_some_and(Result::is_err) {
+                break;
+            }
+        }
+        let mut acks = String::new();
+        for (sequence, delivery) in sent.into_iter().enumerate() {
+            let ack = match async { Ok::<_, Error>(delivery?.await?) }.await {
+                Ok(_) => json!({ "status": "ok", "seq": sequence }),
+                Err(error) => {
+                    let code = &error_entity(&error).1["error_code"];
+                    json!({ "status": "error", "seq": sequence, "error_code": code, "message": error.to_string() })
+                }
+            };
+            acks += &format!("{ack}\n");
+        }
+        Ok(response(StatusCode::OK, "application/vnd.ksqlapi.delimited.v1", acks))
+    }
+
+    /// The last status of each command id.
+    fn statuses(&self) -> Map<String, Json> {
+        let status = |(id, outcome): &crate::log::Outcome| match outcome {
+            Ok(it) => {
+                (id.clone(), json!({ "status": "SUCCESS", "message": it.message, "queryId": it.query_id }))
+            }
+            Err(error) => {
+                (id.clone(), json!({ "status": "ERROR", "message": error.to_string(), "queryId": null }))
+            }
+        };
+        self.log.outcomes.with_now(|outcomes| outcomes.values().map(status).collect())
+    }
+
+    async fn health(&self) -> Response {
+        let is_ready = self.is_ready();
+        let has_kafka = is_ready && self.log.catch_up().await.is_ok();
+        let [ready, kafka] = [is_ready, has_kafka].map(|it| json!({ "isHealthy": it }));
+        let details = json!({ "metastore": ready, "commandRunner": ready, "kafka": kafka });
+        let state = if is_ready { "READY" } else { "INITIALIZING" };
+        let status = if has_kafka { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+        reply(status, &json!({ "isHealthy": has_kafka, "details": details, "serverState": state }))
+    }
+
+    async fn about(&self, path: &[&str]) -> Result<Option<Json>> {
+        let (cluster, service) = (self.cluster.client.cluster().await.cluster_id, &self.settings.service_id);
+        let id = json!({ "scope": { "path": [], "clusters": { "kafka-cluster": cluster, "ksql-cluster": service } }, "id": "" });
+        Ok(match path {
+            [] | ["info"] => {
+                let info = json!({ "version": VERSION, "kafkaClusterId": cluster, "ksqlServiceId": service, "serverStatus": "RUNNING" });
+                Some(json!({ "KsqlServerInfo": info }))
+            }
+            ["v1", "metadata"] => Some(json!({ "version": VERSION, "clusterId": id })),
+            ["v1", "metadata", "id"] => Some(id),
+            ["chc", "ready"] => Some(json!({})),
+            ["status"] => {
+                let all = self.statuses().into_iter().map(|(id, status)| (id, status["status"].clone()));
+                Some(json!({ "commandStatuses": Map::from_iter(all) }))
+            }
+            ["status", id @ ..] => self.statuses().remove(&id.join("/")),
+            ["is_valid_property", key] => Some(json!(check_key(key).map(|_| true)?)),
+            _ => None,
+        })
+    }
+
+    async fn answer(&self, request: &Request) -> Result<Response> {
+        let Some(target) = Target::parse(request.uri().path()) else { refuse!("The path is not UTF-8.") };
+        let accepted =
+            request.headers().get("accept").and_then(|value| value.to_str().ok()).unwrap_or_default();
+        let not_found = || self.refusal(StatusCode::NOT_FOUND, "HTTP 404 Not Found");
+        match (request.method().as_str(), &target.segments()[..]) {
+            ("GET", ["healthcheck"]) => Ok(self.health().await),
+            ("GET", ["chc", "live"]) => Ok(reply(StatusCode::OK, &json!({}))),
+            _ if !self.is_ready() => {
+                Err(Error::Unavailable("The server is starting or stopping.".to_owned()))
+            }
+            ("GET", path) => {
+                Ok(self.about(path).await?.map_or_else(not_found, |body| reply(StatusCode::OK, &body)))
+            }
+            ("POST", ["ksql"]) => self.ksql(request.body()).await,
+            ("POST", ["query"]) => self.query(request.body(), Shape::Entities).await,
+            ("POST", ["query-stream"]) => {
+                let shapes =
+                    [("application/json", Shape::Array), ("application/vnd.ksql.v1+json", Shape::Entities)];
+                let shape = shapes
+                    .iter()
+                    .find(|(name, _)| accepted.starts_with(name))
+                    .map_or(Shape::Delimited, |it| it.1);
+                self.query(request.body(), shape).await
+            }
+            ("POST", ["inserts-stream"]) => self.inserts(request.body()).await,
+            ("POST", ["close-query"]) => match json_of(request.body())?["queryId"].as_str() {
+                Some(id) if self.close_transient(id) => Ok(response(StatusCode::OK, "application/json", "")),
+                id => refuse!("No query with id {}.", id.unwrap_or_default()),
+            },
+            _ => Ok(not_found()),
+        }
+    }
+}
+
+impl Service for Server {
+    fn call(&self, request: Request) -> BoxFuture<'_, Response> {
+        Box::pin(async move {
+            self.answer(&request).await.unwrap_or_else(|error| {
+                let (status, body) = error_entity(&error);
+                reply(status, &body)
+            })
+        })
+    }
+
+    fn refusal(&self, status: StatusCode, message: &str) -> Response {
+        reply(
+            status,
+            &json!({ "@type": "generic_error", "error_code": u32::from(status.as_u16()) * 100, "message": message }),
+        )
+    }
+}

@@ -1,0 +1,183 @@
+//! Sends the results of `/query` and `/query-stream` while the query runs.
+
+use std::sync::Arc;
+
+use milena_http::{Response, streamed};
+use milena_runtime::sync::{mpsc, oneshot};
+use milena_runtime::{Lane, select};
+use milena_sql_core::Parsed;
+use milena_sql_core::ast::Statement;
+use serde_json::{Value as Json, json};
+
+use super::Server;
+use super::rest::error_entity;
+use crate::catalogue::Catalogue;
+use crate::error::{Error, Result};
+use crate::query::{Event, ResultColumn, Run};
+use crate::settings::{Limits, Session};
+
+/// A query that a client waits for. Dropping this ends it.
+pub struct Transient {
+    text: String,
+    _cancel: oneshot::Sender<()>,
+}
+
+/// The forms of a result.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Shape {
+    /// A JSON array of objects with `header`, `row` or `finalMessage`, one on each line.
+    Entities,
+    /// A line with the columns, then an array on each line.
+    Delimited,
+    /// The same in a JSON array.
+    Array,
+}
+
+impl Shape {
+    fn media_type(self) -> &'static str {
+        match self {
+            Shape::Entities => "application/vnd.ksql.v1+json",
+            Shape::Delimited => "application/vnd.ksqlapi.delimited.v1",
+            Shape::Array => "application/json",
+        }
+    }
+}
+
+struct Encoder {
+    shape: Shape,
+    id: String,
+    is_pull: bool,
+    warnings: String,
+}
+
+impl Encoder {
+    fn header(&self, columns: &[ResultColumn]) -> String {
+        let names = Json::from_iter(columns.iter().map(|column| column.name.as_str()));
+        if self.shape == Shape::Entities {
+            let key = |it: &ResultColumn| if it.is_key && self.is_pull { " KEY" } else { "" };
+            let schema = Vec::from_iter(
+                columns.iter().map(|it| format!("`{}` {}{}", it.name.replace('`', "``"), it.ty, key(it))),
+            );
+            return format!(
+                "[{},\n",
+                json!({ "header": { "queryId": self.id, "schema": schema.join(", "), "columnNames": names } })
+            );
+        }
+        let types = Json::from_iter(columns.iter().map(|column| column.ty.to_string()));
+        let header = json!({ "queryId": self.id, "columnNames": names, "columnTypes": types });
+        if self.shape == Shape::Array { format!("[{header}") } else { format!("{header}\n") }
+    }
+
+    fn encode(&mut self, event: Event) -> String {
+        let lines = |rows: Vec<Vec<String>>, [before, after]: [&str; 2]| {
+            String::from_iter(rows.iter().map(|cells| [before, &cells.join(","), after].concat()))
+        };
+        match (event, self.shape) {
+            (Event::Columns(columns), _) if !columns.is_empty() => self.header(&columns),
+            (Event::Rows(rows), Shape::Entities) => lines(rows, [r#"{"row":{"columns":["#, "]}},\n"]),
+            (Event::Deleted(rows), Shape::Entities) => {
+                lines(rows, [r#"{"row":{"columns":["#, "],\"tombstone\":true}},\n"])
+            }
+            (Event::Rows(rows), Shape::Delimited) => lines(rows, ["[", "]\n"]),
+            (Event::Rows(rows), Shape::Array) => lines(rows, [",[", "]"]),
+            (Event::Text(line), _) => line + "\n",
+            (Event::Warning(warning), _) => {
+                tracing::warn!("query {}: {}", self.id, warning.escape_debug());
+                self.warnings = format!("{}\n{warning}", self.warnings);
+                String::new()
+            }
+            _ => String::new(),
+        }
+    }
+
+    fn end(&self, outcome: Result<&str>) -> String {
+        match (outcome.map_err(|error| error_entity(&error).1), self.shape) {
+            (Ok(message), Shape::Entities) => {
+                format!("{}]\n", json!({ "finalMessage": format!("{message}{}", self.warnings) }))
+            }
+            (Err(error), Shape::Entities) => format!("{}]\n", json!({ "errorMessage": error })),
+            (Ok(_), Shape::Delimited) => String::new(),
+            (Err(error), Shape::Delimited) => format!("{error}\n"),
+            (Ok(_), Shape::Array) => "]".to_owned(),
+            (Err(error), Shape::Array) => format!(",{error}]"),
+        }
+    }
+}
+
+impl Server {
+    pub(super) fn close_transient(&self, id: &str) -> bool {
+        self.transient.with_now(|all| all.remove(&id.to_lowercase()).is_some())
+    }
+
+    pub(super) fn transient_queries(&self) -> Vec<Json> {
+        let describe = |(id, it): (&String, &Transient)| {
+            json!({
+                "id": id, "queryString": it.text, "sinks": [], "sinkKafkaTopics": [], "queryType": "PUSH",
+                "statusCount": { "RUNNING": 1 }, "state": "RUNNING",
+            })
+        };
+        self.transient.with_now(|all| all.iter().map(describe).collect())
+    }
+
+    /// Fails if the statement fails before its result has started.
+    pub(super) async fn stream(
+        self: Arc<Self>,
+        parsed: Parsed,
+        catalogue: Arc<Catalogue>,
+        session: Session,
+        shape: Shape,
+    ) -> Result<Response> {
+        let (is_pull, shape) = match &parsed.statement {
+            Statement::Query(query) => (query.emit.is_none(), shape),
+            _ => (false, Shape::Delimited),
+        };
+        let id = format!(
+            "{}_{}",
+            if is_pull { "query" } else { "transient" },
+            self.runtime.entropy.next_u64() >> 1
+        );
+        let ((cancel, cancelled), most) = (oneshot::channel(), self.settings.max_client_queries);
+        let transient = Transient { text: parsed.text.clone(), _cancel: cancel };
+        if !self.transient.with_now(|all| all.len() < most && all.insert(id.clone(), transient).is_none()) {
+            return Err(Error::Unavailable(format!(
+                "Clients run {most} queries already (ksql.max.concurrent.push.queries)."
+            )));
+        }
+        let ((events, mut received), (finished, outcome)) = (mpsc::channel(2), oneshot::channel());
+        let (mut encoder, runtime) =
+            (Encoder { shape, id: id.clone(), is_pull, warnings: String::new() }, self.runtime.clone());
+        runtime.spawn(Lane::Data, "sql client query", async move {
+            let properties = self.properties(&catalogue, &session);
+            let limits = Limits::new(&properties, Some(&self.settings.properties));
+            let (cluster, tables) = (&self.cluster, Some(&self.tables));
+            let run = Run { cluster, catalogue: &catalogue, properties: &properties, limits, tables, events: &events };
+            let done = if is_pull { "Pull query complete" } else { "Limit Reached" };
+            let outcome = select! {
+                _ = cancelled => if is_pull { Err(Error::new("The query was terminated.")) } else { Ok("Query Completed") },
+                () = events.closed() => Ok(""),
+                result = run.execute(&parsed.statement) => result.map(|()| done),
+            };
+            self.close_transient(&id);
+            _ = finished.send(outcome);
+        });
+        let Some(first) = received.recv().await else {
+            return Err(outcome
+                .await
+                .ok()
+                .and_then(Result::err)
+                .unwrap_or_else(|| Error::new("The query was terminated.")));
+        };
+        let (response, body) = streamed(&runtime, shape.media_type());
+        runtime.spawn(Lane::Data, "sql results", async move {
+            let mut next = Some(first);
+            while let Some(event) = next {
+                if body.send(encoder.encode(event).into()).await.is_err() {
+                    return;
+                }
+                next = select! { () = body.closed() => return, event = received.recv() => event };
+            }
+            _ = body.send(encoder.end(outcome.await.unwrap_or(Ok(""))).into()).await;
+        });
+        Ok(response)
+    }
+}

@@ -1,0 +1,268 @@
+//! Executes the statements of `/ksql`.
+
+use std::time::Duration;
+
+use milena_client::registry::{RegistryError, Version};
+use milena_client::{Delivery, OffsetSpec, ProducerRecord, Timestamp};
+use milena_schema::SchemaId;
+use milena_sql_core::ast::{Name, Properties, Statement};
+use milena_sql_core::{Parsed, Value};
+use milena_types::ErrorCode;
+use serde_json::{Value as Json, json};
+
+use super::Server;
+use crate::catalogue::define::{With, topic_name};
+use crate::catalogue::{Catalogue, Source, command_id};
+use crate::error::{Error, Result, refuse};
+use crate::insert;
+use crate::plan::RowWriter;
+use crate::prepare::{prepare, row_writer};
+use crate::query::{offsets, starts_at_end};
+use crate::services::Services;
+use crate::settings::Session;
+
+const ASSERT_TIMEOUT_MS: i64 = 1000;
+/// Below the time that an HTTP request may take by default.
+const ASSERT_TIMEOUT_MAX_MS: i64 = 25_000;
+/// How long a statement waits for the queries that it has ended to close on this server.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
+
+pub fn warning(message: &str) -> Json {
+    json!({ "@type": "warning_entity", "message": message })
+}
+
+impl Server {
+    /// Returns the entity for the statement, if it has one.
+    pub(super) async fn execute(&self, parsed: &Parsed, session: &mut Session) -> Result<Option<Json>> {
+        if session.apply(&parsed.statement)? {
+            return Ok(None);
+        }
+        let catalogue = self.log.catch_up().await?;
+        Ok(Some(match &parsed.statement {
+            Statement::InsertValues(row) => {
+                let source = catalogue.writable(&row.target)?;
+                let values = insert::listed(&source, row, &self.cluster.env())?;
+                self.insert(&source, &row_writer(&*self.cluster, &source).await?, values).await?.await?;
+                return Ok(None);
+            }
+            Statement::Terminate(Some(id)) if self.close_transient(&id.text) => {
+                json!({ "@type": "terminate_query", "queryId": id.text, "wasTerminated": true })
+            }
+            statement if let Some(id) = command_id(statement) => {
+                self.change(&id, parsed, &catalogue, session).await?
+            }
+            Statement::AssertTopic { exists, topic, properties, timeout_ms } => {
+                self.until(*timeout_ms, || self.assert_topic(*exists, topic, properties)).await?;
+                json!({ "@type": "assert_topic", "topicName": topic, "exists": exists })
+            }
+            Statement::AssertSchema { exists, subject, id, timeout_ms } => {
+                self.until(*timeout_ms, || self.assert_schema(*exists, subject.as_deref(), *id)).await?;
+                json!({ "@type": "assert_schema", "subject": subject, "id": id, "exists": exists })
+            }
+            Statement::CreateConnector { kind, name, if_not_exists, properties } => {
+                self.create_connector(*kind, name, *if_not_exists, properties).await?
+            }
+            Statement::DropConnector { name, if_exists } => self.drop_connector(name, *if_exists).await?,
+            Statement::DescribeConnector(name) => self.describe_connector(name, &catalogue).await?,
+            Statement::Show(what) => self.show(*what, &catalogue, session).await?,
+            Statement::Describe { name, extended } => self.describe(name, *extended, &catalogue).await?,
+            Statement::DescribeAll { kind, extended } => {
+                self.describe_all(*kind, *extended, &catalogue).await?
+            }
+            Statement::DescribeFunction(name) => super::describe::function(name)?,
+            Statement::ExplainQuery(id) => self.explain_running(id, &catalogue)?,
+            Statement::Explain { statement, text } => {
+                let inner = Parsed {
+                    statement: (**statement).clone(),
+                    text: text.clone(),
+                    expanded: text.clone(),
+                    at: parsed.at,
+                };
+                self.explain(&inner, &catalogue, session).await?
+            }
+            Statement::Query(_) | Statement::Print { .. } => {
+                refuse!(parsed.at; "SELECT and PRINT must be sent to the endpoint /query or /query-stream.")
+            }
+            Statement::RunScript(_) => {
+                refuse!(parsed.at; "RUN SCRIPT reads a file of the client. Use `milena sql`.")
+            }
+            _ => {
+                refuse!(parsed.at; "This statement is only for test files. Run them with `milena sql --test`.")
+            }
+        }))
+    }
+
+    pub(super) async fn insert(
+        &self,
+        source: &Source,
+        writer: &RowWriter,
+        values: Vec<(usize, Value)>,
+    ) -> Result<Delivery> {
+        let ([key, value], time) = insert::record(source, writer, values)?;
+        let (topic, timestamp) = (source.topic.clone(), time.map(Timestamp));
+        Ok(self
+            .producer
+            .send(ProducerRecord { topic, partition: None, timestamp, key, value, headers: Vec::new() })
+            .await?)
+    }
+
+    /// A statement that goes into the log.
+    async fn change(
+        &self,
+        id: &str,
+        parsed: &Parsed,
+        catalogue: &Catalogue,
+        session: &Session,
+    ) -> Result<Json> {
+        let (properties, most) = (self.properties(catalogue, session), self.settings.max_persistent_queries);
+        if catalogue.queries.len() >= most
+            && matches!(parsed.statement, Statement::CreateAs(_) | Statement::InsertInto { .. })
+        {
+            refuse!("There are {most} persistent queries already (ksql.query.persistent.active.limit).");
+        }
+        let around = self.cluster.surroundings();
+        let mut prepared = prepare(&around, catalogue, parsed, &properties).await?;
+        let status = |message: &str, query: Option<&str>, sequence: i64| {
+            let status = json!({ "status": "SUCCESS", "message": message, "queryId": query });
+            json!({ "@type": "currentStatus", "commandId": id, "commandStatus": status, "commandSequenceNumber": sequence })
+        };
+        if prepared.expected.is_skipped {
+            let is_drop =
+                matches!(parsed.statement, Statement::DropSource { .. } | Statement::DropType { .. });
+            return Ok(if is_drop {
+                status(&prepared.expected.message, None, -1)
+            } else {
+                warning(&prepared.expected.message)
+            });
+        }
+        for source in prepared.query.iter().flat_map(|query| &query.plan.inputs).map(|input| &input.source) {
+            if starts_at_end(source, &properties) {
+                let ends = (0..).zip(offsets(&self.cluster.client, &source.topic, OffsetSpec::Latest).await?);
+                prepared
+                    .command
+                    .start_offsets
+                    .extend(ends.map(|(partition, end)| (source.topic.to_string(), partition, end)));
+            }
+        }
+        let (sequence, applied) = self.log.append(&self.producer, id, &prepared.command).await?;
+        self.this.upgrade().inspect(Server::start_queries);
+        self.until_closed(catalogue).await;
+        match &parsed.statement {
+            Statement::DropSource { name, delete_topic: true, .. } => {
+                self.delete_topic(catalogue, name).await?
+            }
+            Statement::Terminate(None) => self.transient.with_now(|all| all.clear()),
+            _ => {}
+        }
+        Ok(status(&applied.message, applied.query_id.as_deref(), sequence))
+    }
+
+    /// Waits for the queries that ran in `before` and are now terminated, paused or replaced.
+    async fn until_closed(&self, before: &Catalogue) {
+        let now = self.log.catalogue();
+        for old in before.queries.values() {
+            if now.queries.get(&old.id).is_none_or(|new| new.is_paused || new.sequence != old.sequence) {
+                let running =
+                    self.running.with_now(|running| running.get(&self.application_id(old)).cloned());
+                if let Some(streams) =
+                    running.and_then(|it| it.report.with_now(|report| report.streams(old.sequence)))
+                {
+                    _ = self.runtime.timeout(CLOSE_TIMEOUT, streams.until_stopped()).await;
+                }
+            }
+        }
+    }
+
+    /// Also deletes its subjects, softly.
+    async fn delete_topic(&self, catalogue: &Catalogue, name: &Name) -> Result<()> {
+        let source = catalogue.source(name)?;
+        for deleted in self.cluster.client.delete_topics(std::slice::from_ref(&source.topic)).await? {
+            deleted.result.or_else(|it| {
+                if it.code() == Some(ErrorCode::UnknownTopicOrPartition) { Ok(()) } else { Err(it) }
+            })?;
+        }
+        for part in [source.key_part(), source.value_part()]
+            .iter()
+            .filter(|it| it.encoding.format.in_registry().is_some())
+        {
+            match self
+                .cluster
+                .registry()?
+                .delete(&format!("{}-{}", source.topic, part.name()), None, false)
+                .await
+            {
+                Ok(_) | Err(RegistryError::Refused { status: 404, .. }) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(())
+    }
+
+    async fn until<F: Future<Output = Result<()>>>(
+        &self,
+        timeout_ms: Option<i64>,
+        check: impl Fn() -> F,
+    ) -> Result<()> {
+        let timeout = timeout_ms.unwrap_or(ASSERT_TIMEOUT_MS).clamp(0, ASSERT_TIMEOUT_MAX_MS);
+        let deadline = self.runtime.clock.now().after(Duration::from_millis(timeout.unsigned_abs()));
+        loop {
+            match check().await {
+                Err(Error::Assertion(_)) if self.runtime.clock.now() < deadline => {
+                    self.runtime.sleep(Duration::from_millis(100)).await
+                }
+                result => return result,
+            }
+        }
+    }
+
+    async fn assert_topic(&self, exists: bool, topic: &str, properties: &Properties) -> Result<()> {
+        let with = With::new(properties, "PARTITIONS REPLICAS")?;
+        let wanted = (with.number::<i32>("PARTITIONS", 1)?, with.number::<i16>("REPLICAS", 1)?);
+        let problem = match (self.cluster.topic(&topic_name(topic)?).await?, exists) {
+            (None, true) => "does not exist".to_owned(),
+            (Some(_), false) => "exists".to_owned(),
+            (Some((partitions, replicas)), true)
+                if wanted.0.is_some_and(|it| it != partitions)
+                    || wanted.1.is_some_and(|it| it != replicas) =>
+            {
+                format!("has {partitions} partitions and {replicas} replicas")
+            }
+            _ => return Ok(()),
+        };
+        Err(Error::Assertion(format!("Topic {topic} {problem}.")))
+    }
+
+    async fn has_schema(&self, subject: Option<&str>, id: Option<i32>) -> Result<bool> {
+        let registry = self.cluster.registry()?;
+        let found = async {
+            let Some(subject) = subject else {
+                return registry.source(SchemaId::Id(id.unwrap_or(-1))).await.map(|_| true);
+            };
+            for version in registry.versions(subject).await? {
+                if id.is_none() || id == Some(registry.version(subject, Version::Number(version)).await?.id) {
+                    return Ok(true);
+                }
+            }
+            Ok(false)
+        };
+        match found.await {
+            Err(RegistryError::Refused { status: 404, .. }) => Ok(false),
+            found => Ok(found?),
+        }
+    }
+
+    async fn assert_schema(&self, exists: bool, subject: Option<&str>, id: Option<i32>) -> Result<()> {
+        if self.has_schema(subject, id).await? == exists {
+            return Ok(());
+        }
+        let which = subject
+            .map(|it| format!(" subject name {it}"))
+            .into_iter()
+            .chain(id.map(|it| format!(" id {it}")));
+        Err(Error::Assertion(format!(
+            "Schema with{} {}.",
+            String::from_iter(which),
+            if exists { "does not exist" } else { "exists" }
+        )))
+    }
+}

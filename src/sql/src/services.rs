@@ -1,0 +1,116 @@
+//! What statements need from outside: topics, schemas and the time. A cluster provides it, or a sandbox.
+
+use std::sync::Arc;
+
+use milena_client::registry::{Registry, RegistryError, SchemaSource, Version};
+use milena_client::{Client, NewTopic, TopicName};
+use milena_runtime::BoxFuture;
+use milena_schema::{Schema, SchemaId};
+use milena_sql_core::Env;
+use milena_types::ErrorCode;
+
+use crate::error::{Error, Result};
+use crate::format::KnownSchemas;
+use crate::plan::{Problems, Surroundings};
+
+/// A reader forgets its schemas when it has this many.
+const KNOWN_SCHEMAS_MAX: usize = 1000;
+
+pub trait Services: Send + Sync {
+    fn env(&self) -> Env;
+    /// The numbers of partitions and replicas, if the topic exists.
+    fn topic<'a>(&'a self, name: &'a TopicName) -> BoxFuture<'a, Result<Option<(i32, i16)>>>;
+    fn create_topic(&self, topic: NewTopic) -> BoxFuture<'_, Result<()>>;
+    fn schema(&self, id: SchemaId) -> BoxFuture<'_, Result<Schema>>;
+    /// The latest version of a subject, and its id.
+    fn latest<'a>(&'a self, subject: &'a str) -> BoxFuture<'a, Result<Option<(i32, Schema)>>>;
+    fn register<'a>(&'a self, subject: &'a str, schema: &'a Schema) -> BoxFuture<'a, Result<i32>>;
+}
+
+/// Adds a schema to `known`, or the reason why there is none. Fails only if the registry does not answer.
+pub async fn learn_schema(services: &dyn Services, id: SchemaId, known: &mut KnownSchemas) -> Result<()> {
+    let found = match services.schema(id).await {
+        Err(error @ Error::Unavailable(_)) => return Err(error),
+        found => found.map_err(|error| format!("schema {id}: {error}").into()),
+    };
+    if known.len() >= KNOWN_SCHEMAS_MAX {
+        known.clear();
+    }
+    known.insert(id, found);
+    Ok(())
+}
+
+/// The brokers and the registry.
+pub struct Cluster {
+    pub client: Client,
+    pub registry: Option<Registry>,
+}
+
+impl Cluster {
+    /// For a query whose problems go to its client.
+    pub fn surroundings(self: &Arc<Self>) -> Surroundings {
+        Surroundings { services: self.clone(), problems: Problems::new(self.client.runtime(), None) }
+    }
+
+    pub fn registry(&self) -> Result<&Registry> {
+        let missing =
+            "This needs a Schema Registry. Set ksql.schema.registry.url in the settings of the server.";
+        self.registry.as_ref().ok_or_else(|| Error::new(missing))
+    }
+}
+
+impl Services for Cluster {
+    fn env(&self) -> Env {
+        let runtime = self.client.runtime();
+        Env::new(runtime.clock.wall().get(), runtime.entropy.next_u64())
+    }
+
+    fn topic<'a>(&'a self, name: &'a TopicName) -> BoxFuture<'a, Result<Option<(i32, i16)>>> {
+        Box::pin(async move {
+            let partitions = match self.client.describe_topics(std::slice::from_ref(name)).await {
+                Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => None,
+                described => described?.topics.remove(name).map(|info| info.partitions),
+            };
+            Ok(partitions
+                .map(|all| (all.len() as i32, all.values().next().map_or(1, |it| it.replicas.len() as i16))))
+        })
+    }
+
+    fn create_topic(&self, topic: NewTopic) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            match self.client.create_topics(&[topic]).await?.pop().map(|created| created.result) {
+                Some(Err(error)) if error.code() != Some(ErrorCode::TopicAlreadyExists) => Err(error.into()),
+                _ => Ok(()),
+            }
+        })
+    }
+
+    fn schema(&self, id: SchemaId) -> BoxFuture<'_, Result<Schema>> {
+        Box::pin(async move {
+            // a reader waits for a registry that is not configured, since skipping would lose the record
+            let registry = self.registry().map_err(|error| Error::Unavailable(error.to_string()))?;
+            match registry.schema(id).await {
+                Err(
+                    error @ (RegistryError::Refused { status: 401 | 403, .. } | RegistryError::Answer(_)),
+                ) => Err(Error::Unavailable(format!("Schema Registry: {error}"))),
+                found => Ok(found?),
+            }
+        })
+    }
+
+    fn latest<'a>(&'a self, subject: &'a str) -> BoxFuture<'a, Result<Option<(i32, Schema)>>> {
+        Box::pin(async move {
+            match self.registry()?.version(subject, Version::Latest).await {
+                Err(RegistryError::Refused { status: 404, .. }) => Ok(None),
+                Err(error) => Err(error.into()),
+                Ok(found) => Ok(Some((found.id, self.registry()?.schema(SchemaId::Id(found.id)).await?))),
+            }
+        })
+    }
+
+    fn register<'a>(&'a self, subject: &'a str, schema: &'a Schema) -> BoxFuture<'a, Result<i32>> {
+        Box::pin(async move {
+            Ok(self.registry()?.register(subject, &SchemaSource::new(schema.format(), schema.text())).await?)
+        })
+    }
+}

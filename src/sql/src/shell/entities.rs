@@ -1,0 +1,140 @@
+//! Shows the entities of `/ksql` as tables and lines. Pure.
+
+use milena_sql_core::SqlType;
+use serde_json::{Value as Json, json};
+
+use crate::query::{Event, ResultColumn};
+
+/// For the entities that are lists: the type, the field with the list, and the fields of an entry.
+const LISTS: [(&str, &str, &[&str]); 10] = [
+    ("streams", "streams", &["name", "topic", "keyFormat", "valueFormat", "isWindowed"]),
+    ("tables", "tables", &["name", "topic", "keyFormat", "valueFormat", "isWindowed"]),
+    ("kafka_topics", "topics", &["name", "partitions", "replicas"]),
+    ("kafka_topics_extended", "topics", &["name", "partitions", "replicas", "consumerGroupCount"]),
+    ("queries", "queries", &["id", "queryType", "state", "sinks", "queryString"]),
+    ("function_names", "functions", &["name", "type", "category"]),
+    ("properties", "properties", &["name", "value"]),
+    ("variables", "variables", &["name", "value"]),
+    ("connector_list", "connectors", &["name", "type", "className", "state"]),
+    ("connector_plugins_list", "connectorsPlugins", &["className", "type", "version"]),
+];
+
+fn items(json: &Json) -> impl Iterator<Item = &Json> {
+    json.as_array().into_iter().flatten()
+}
+
+fn text(json: &Json) -> String {
+    match json {
+        Json::Null => String::new(),
+        Json::String(text) => text.clone(),
+        Json::Array(all) => Vec::from_iter(all.iter().map(text)).join(", "),
+        _ => json.to_string(),
+    }
+}
+
+fn table(names: &[&str], entries: impl Iterator<Item = Json>) -> Vec<Event> {
+    let column = |name: &&str| ResultColumn { name: (*name).to_owned(), ty: SqlType::Any, is_key: false };
+    let cell = |entry: &Json, name: &str| match (name, &entry[name]) {
+        ("partitions", _) => items(&entry["replicaInfo"]).count().to_string(),
+        ("replicas", _) => entry["replicaInfo"][0].to_string(),
+        (_, list @ Json::Array(_)) => json!(text(list)).to_string(),
+        (_, value) => value.to_string(),
+    };
+    let rows = entries.map(|entry| names.iter().map(|name| cell(&entry, name)).collect());
+    vec![Event::Columns(names.iter().map(column).collect()), Event::Rows(rows.collect())]
+}
+
+/// A line or more for each of the fields that has a value.
+fn facts(of: &Json, names: &str) -> Vec<Event> {
+    let fact = |name: &str| {
+        let value = text(&of[name]);
+        let separator = if value.trim_end().contains('\n') { "\n" } else { " " };
+        Vec::from_iter(
+            format!("{name}:{separator}{value}")
+                .lines()
+                .filter(|_| !value.is_empty())
+                .map(|it| Event::Text(it.to_owned())),
+        )
+    };
+    names.split(' ').flat_map(fact).collect()
+}
+
+fn type_text(schema: &Json) -> String {
+    let field = |it: &Json| format!("{} {}", text(&it["name"]), type_text(&it["schema"]));
+    match text(&schema["type"]).as_str() {
+        "ARRAY" => format!("ARRAY<{}>", type_text(&schema["memberSchema"])),
+        "MAP" => format!("MAP<STRING, {}>", type_text(&schema["memberSchema"])),
+        "STRUCT" => format!("STRUCT<{}>", Vec::from_iter(items(&schema["fields"]).map(field)).join(", ")),
+        "DECIMAL" => {
+            format!("DECIMAL({}, {})", schema["parameters"]["precision"], schema["parameters"]["scale"])
+        }
+        simple => simple.to_owned(),
+    }
+}
+
+fn fields(of: &Json) -> Vec<Event> {
+    let field = |it: &Json| json!({ "field": it["name"], "type": type_text(&it["schema"]), "part": text(&it["type"]) });
+    table(&["field", "type", "part"], items(&of["fields"]).map(field))
+}
+
+fn source(it: &Json) -> Vec<Event> {
+    let mut it = it.clone();
+    for key in ["readQueries", "writeQueries"] {
+        it[key] = items(&it[key])
+            .map(|query| format!("{} ({})", text(&query["id"]), text(&query["state"])))
+            .collect();
+    }
+    let extended = "name type topic partitions replication keyFormat valueFormat windowType timestamp readQueries writeQueries \
+                    statistics errorStats statement";
+    [facts(&it, if it["extended"] == true { extended } else { "name" }), fields(&it)].concat()
+}
+
+fn query(it: &Json) -> Vec<Event> {
+    let errors = json!({ "error": it["queryErrors"][0]["errorMessage"] });
+    let names = "id state statementText sources sinks consumerGroupId executionPlan topology";
+    [facts(it, names), facts(&errors, "error"), fields(it)].concat()
+}
+
+pub fn events(entity: &Json) -> Vec<Event> {
+    let (kind, line) = (text(&entity["@type"]), |text: String| vec![Event::Text(text)]);
+    if let Some((_, list, names)) = LISTS.iter().find(|(name, ..)| *name == kind) {
+        return table(names, items(&entity[list]).cloned());
+    }
+    match kind.as_str() {
+        "currentStatus" => line(text(&entity["commandStatus"]["message"])),
+        "warning_entity" => vec![Event::Warning(text(&entity["message"]))],
+        "sourceDescription" => source(&entity["sourceDescription"]),
+        "source_descriptions" => items(&entity["sourceDescriptions"]).flat_map(source).collect(),
+        "queryDescription" => query(&entity["queryDescription"]),
+        "query_descriptions" => items(&entity["queryDescriptions"]).flat_map(query).collect(),
+        "type_list" => {
+            let types = entity["types"].as_object().into_iter().flatten();
+            table(
+                &["name", "type"],
+                types.map(|(name, schema)| json!({ "name": name, "type": type_text(schema) })),
+            )
+        }
+        "describe_function" => {
+            let variant = |it: &Json| json!({ "arguments": Json::from_iter(items(&it["arguments"]).map(|it| it["type"].clone())), "result": it["returnType"] });
+            [
+                facts(entity, "name type description"),
+                table(&["arguments", "result"], items(&entity["functions"]).map(variant)),
+            ]
+            .concat()
+        }
+        "connector_description" => {
+            let (status, tasks) = (&entity["status"], items(&entity["status"]["tasks"]).cloned());
+            let head = [
+                facts(status, "name type"),
+                facts(&status["connector"], "state trace"),
+                facts(entity, "connectorClass topics"),
+            ];
+            [head.concat(), table(&["id", "state", "trace"], tasks)].concat()
+        }
+        "connector_info" => line(format!("Created connector {}", text(&entity["info"]["name"]))),
+        "drop_connector" => line(format!("Dropped connector {}", text(&entity["connectorName"]))),
+        "terminate_query" => line("Query terminated.".to_owned()),
+        "assert_topic" | "assert_schema" => line("The assertion holds.".to_owned()),
+        _ => line(entity.to_string()),
+    }
+}

@@ -1,0 +1,124 @@
+//! A client that runs statements one by one, with their session.
+
+mod entities;
+mod remote;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_client::HostPort;
+use milena_http::{HttpClient, Url};
+use milena_runtime::Runtime;
+use milena_runtime::sync::mpsc;
+use milena_sql_core::ast::{Show, Statement};
+use milena_sql_core::{Context, parse, split};
+
+use crate::catalogue::Catalogue;
+use crate::error::{Error, Result};
+use crate::log::Log;
+use crate::query::{Event, Run};
+use crate::services::Cluster;
+use crate::settings::{Limits, Session, Settings};
+
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The statements of a script, each with the line on which it starts. Fails if a quote or comment is not closed.
+pub fn statements(script: &str) -> Result<Vec<(usize, &str)>, Error> {
+    let (mut line, mut counted) = (1, 0);
+    let place = |text| {
+        let start = str::as_ptr(text) as usize - script.as_ptr() as usize;
+        line += script[std::mem::replace(&mut counted, start)..start].matches('\n').count();
+        (line, text)
+    };
+    Ok(split(script)?.into_iter().map(place).collect())
+}
+
+/// Runs statements in one session.
+pub struct Shell {
+    /// What `SET` and `DEFINE` change.
+    pub session: Session,
+    server: HttpClient,
+    /// Without it, the server also runs the queries.
+    local: Option<(Arc<Cluster>, Log)>,
+}
+
+impl Shell {
+    /// With `bootstrap`, it runs `SELECT` and `PRINT` itself, and knows the streams and tables of the service in
+    /// `settings`. All else goes to `server`. It connects on first use.
+    pub fn new(
+        runtime: &Runtime,
+        bootstrap: Option<Vec<HostPort>>,
+        server: Url,
+        settings: &Settings,
+    ) -> Result<Shell, Error> {
+        let topic = settings.command_topic()?;
+        let local = bootstrap.map(|bootstrap| {
+            let cluster = crate::server::connect(runtime, bootstrap, settings);
+            (cluster.clone(), Log::new(&cluster.client, topic))
+        });
+        Ok(Shell {
+            session: Session::default(),
+            server: HttpClient::new(runtime, server, REQUEST_TIMEOUT),
+            local,
+        })
+    }
+
+    /// Whether `text` ends with a semicolon that ends a statement.
+    pub fn is_complete(text: &str) -> bool {
+        milena_sql_core::is_complete(text)
+    }
+
+    async fn catalogue(&self) -> Result<Arc<Catalogue>> {
+        match &self.local {
+            Some((cluster, log)) if log.exists(cluster).await? => log.catch_up().await,
+            _ => Ok(Arc::default()),
+        }
+    }
+
+    /// Runs one statement, and sends its answer to `events`. For `RUN SCRIPT` it returns the path, for the caller to read.
+    ///
+    /// Dropping the future cancels a query. Another statement may still take effect.
+    pub async fn run(&mut self, text: &str, events: &mpsc::Sender<Event>) -> Result<Option<String>, Error> {
+        let mut context = Context { variables: self.session.variables.clone(), ..Context::default() };
+        // this fails for the names of types, which only the catalogue has
+        let statement = parse(text, &context).map(|mut all| all.pop().map(|parsed| parsed.statement));
+        let is_query = match statement {
+            Ok(None) => return Ok(None),
+            Ok(Some(Statement::RunScript(path))) => return Ok(Some(path)),
+            Ok(Some(statement)) if self.session.apply(&statement)? => return Ok(None),
+            Ok(Some(Statement::Show(Show::Variables))) => {
+                let rows = self
+                    .session
+                    .variables
+                    .iter()
+                    .map(|(name, value)| serde_json::json!({ "name": name, "value": value }));
+                let entity = serde_json::json!({ "@type": "variables", "variables": Vec::from_iter(rows) });
+                remote::send_all(entities::events(&entity), events).await;
+                return Ok(None);
+            }
+            Ok(Some(statement)) => matches!(statement, Statement::Query(_) | Statement::Print { .. }),
+            Err(error) if !error.message.to_lowercase().contains("type") => return Err(error.into()),
+            Err(_) => text.trim_start().get(..6).is_some_and(|word| word.eq_ignore_ascii_case("select")),
+        };
+        match &self.local {
+            Some((cluster, _)) if is_query => {
+                let (catalogue, properties) = (self.catalogue().await?, &self.session.properties);
+                context.types = catalogue.types.clone();
+                let run = Run {
+                    cluster,
+                    catalogue: &catalogue,
+                    properties,
+                    limits: Limits::new(properties, None),
+                    tables: None,
+                    events,
+                };
+                for parsed in parse(text, &context)? {
+                    run.execute(&parsed.statement).await?;
+                }
+            }
+            None if is_query => remote::query(&self.server, text, &self.session, events).await?,
+            _ => remote::execute(&self.server, text, &self.session, events).await?,
+        }
+        Ok(None)
+    }
+}

@@ -1,0 +1,146 @@
+//! Sends statements to a server, and turns its answers into events.
+
+use bytes::Bytes;
+use milena_http::{HttpClient, HttpError, Method, StatusCode};
+use milena_runtime::sync::mpsc;
+use milena_sql_core::SqlType;
+use serde_json::{Value as Json, json};
+
+use super::entities;
+use crate::error::{Error, Result};
+use crate::format::json_read::{Parsed, Parser};
+use crate::query::{Event, ResultColumn};
+use crate::settings::Session;
+
+const MEDIA_TYPE: &str = "application/vnd.ksql.v1+json";
+const LINE_BYTES_MAX: usize = 256 << 20;
+
+fn body(text: &str, session: &Session) -> Option<(&'static str, Bytes)> {
+    let request = json!({ "ksql": text, "streamsProperties": session.properties, "sessionVariables": session.variables });
+    Some((MEDIA_TYPE, request.to_string().into()))
+}
+
+fn unreachable(error: HttpError) -> Error {
+    Error::Unavailable(match error {
+        HttpError::Unsent(..) => format!(
+            "{error}. This statement needs a server: start `milena sql-server`, or name one with --server."
+        ),
+        _ => error.to_string(),
+    })
+}
+
+fn refusal(status: StatusCode, body: &[u8]) -> Error {
+    let json: Json = serde_json::from_slice(body).unwrap_or_default();
+    let message =
+        json["message"].as_str().map_or_else(|| format!("The server answers {status}."), str::to_owned);
+    if status.is_server_error() { Error::Unavailable(message) } else { Error::new(message) }
+}
+
+pub async fn send_all(all: Vec<Event>, events: &mpsc::Sender<Event>) {
+    for event in all {
+        _ = events.send(event).await;
+    }
+}
+
+pub async fn execute(
+    server: &HttpClient,
+    text: &str,
+    session: &Session,
+    events: &mpsc::Sender<Event>,
+) -> Result<()> {
+    let response = server.send(Method::POST, "/ksql", body(text, session)).await.map_err(unreachable)?;
+    let all =
+        serde_json::from_slice::<Vec<Json>>(response.body()).ok().filter(|_| response.status().is_success());
+    for entity in all.ok_or_else(|| refusal(response.status(), response.body()))? {
+        send_all(entities::events(&entity), events).await;
+    }
+    Ok(())
+}
+
+/// Numbers keep their digits, which `serde_json` would round.
+fn row(line: &[u8]) -> Parsed<Event> {
+    let (mut cells, mut is_deleted) = (Vec::new(), false);
+    Parser::new(line, false).object(|parser, _| {
+        parser.object(|parser, name| {
+            if name == b"columns" {
+                return parser.array(|parser| {
+                    parser.raw().map(|cell| cells.push(String::from_utf8_lossy(cell).into_owned()))
+                });
+            }
+            is_deleted |= parser.raw()? == b"true" && name == b"tombstone";
+            Ok(())
+        })
+    })?;
+    Ok(if is_deleted { Event::Deleted(vec![cells]) } else { Event::Rows(vec![cells]) })
+}
+
+/// What one line of the response of `/query` says.
+fn line_events(line: &[u8]) -> Result<Vec<Event>> {
+    let entity = line.strip_prefix(b"[").unwrap_or(line);
+    if entity.starts_with(br#"{"row""#) {
+        return Ok(vec![
+            row(entity).map_err(|why| Error::Unavailable(format!("The server sent a broken row: {why}.")))?,
+        ]);
+    } else if !entity.starts_with(b"{") {
+        return Ok(Vec::from_iter(
+            (line.len() > 1).then(|| Event::Text(String::from_utf8_lossy(line).into_owned())),
+        ));
+    }
+    let json: Json = serde_json::from_slice(
+        &entity[..entity.iter().rposition(|byte| *byte == b'}').map_or(0, |at| at + 1)],
+    )
+    .unwrap_or_default();
+    if let Some(message) = json["errorMessage"]["message"].as_str() {
+        return Err(Error::new(message));
+    }
+    let column = |name: &Json| ResultColumn {
+        name: name.as_str().unwrap_or_default().to_owned(),
+        ty: SqlType::Any,
+        is_key: false,
+    };
+    let header = json["header"]["columnNames"]
+        .as_array()
+        .map(|names| Event::Columns(names.iter().map(column).collect()));
+    let warnings = json["finalMessage"]
+        .as_str()
+        .unwrap_or_default()
+        .lines()
+        .skip(1)
+        .map(|it| Event::Warning(it.to_owned()));
+    Ok(header.into_iter().chain(warnings).collect())
+}
+
+pub async fn query(
+    server: &HttpClient,
+    text: &str,
+    session: &Session,
+    events: &mpsc::Sender<Event>,
+) -> Result<()> {
+    // the server limits the rows of a query that ends, and a push query comes at the pace of its topics
+    let (sender, mut lines) = mpsc::unbounded_channel();
+    let request = async move {
+        let mut rest = Vec::new();
+        let mut receive = |status: StatusCode, piece: &[u8]| {
+            rest.extend_from_slice(piece);
+            if let Some(end) = piece.iter().rposition(|byte| *byte == b'\n').filter(|_| status.is_success()) {
+                let tail = rest.split_off(rest.len() - piece.len() + end + 1);
+                _ = sender.send(std::mem::replace(&mut rest, tail));
+            }
+            rest.len() < LINE_BYTES_MAX
+        };
+        let status = server
+            .stream(Method::POST, "/query", body(text, session), &mut receive)
+            .await
+            .map_err(unreachable)?;
+        if status.is_success() && rest.len() < LINE_BYTES_MAX { Ok(()) } else { Err(refusal(status, &rest)) }
+    };
+    let forward = async {
+        while let Some(block) = lines.recv().await {
+            for line in block.split(|byte| *byte == b'\n') {
+                send_all(line_events(line)?, events).await;
+            }
+        }
+        Ok(())
+    };
+    futures_util::future::try_join(request, forward).await.map(drop)
+}
