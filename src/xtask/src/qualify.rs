@@ -77,6 +77,21 @@ const SECTIONS: &[Section] = &[
         command: &["tests/with-milena", "tests/streams/bench.py"],
     },
     Section {
+        name: "sql-server",
+        shows: "ksqlDB's statements and REST API work, also with a stock client, and a query continues after its server is killed",
+        command: &["tests/with-milena", "tests/sql/server.py"],
+    },
+    Section {
+        name: "sql-tutorials",
+        shows: "five public ksqlDB tutorials in the folder $KSQL_TUTORIALS give their published results",
+        command: &["tests/with-milena", "tests/sql/tutorials.py"],
+    },
+    Section {
+        name: "sql-cost",
+        shows: "rate, CPU and memory of aggregating 10 million JSON records, compared with DuckDB",
+        command: &["tests/with-milena", "tests/sql/bench.py"],
+    },
+    Section {
         name: "postgres",
         shows: "the Postgres connectors log in, take snapshots, release the log of quiet tables and write all types",
         command: &["tests/connect/postgres.py"],
