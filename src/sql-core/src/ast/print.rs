@@ -318,6 +318,10 @@ fn row(row: &Row, keyword: &str) -> String {
     format!("{}{} {keyword} ({})", row.target, enclosed(" (", &row.columns, ")"), list(&row.values))
 }
 
+fn timeout(millis: &Option<i64>) -> impl Display {
+    optional(" TIMEOUT ", millis.map(duration))
+}
+
 fn query_id(id: Option<&Name>) -> String {
     id.map_or_else(|| "ALL".to_owned(), Name::to_string)
 }
@@ -328,7 +332,6 @@ impl Display for Statement {
         let (if_there, if_new) =
             (|on: &bool| when(*on, "IF EXISTS "), |on: &bool| when(*on, "IF NOT EXISTS "));
         let (absent, quote) = (|exists: &bool| when(!exists, "NOT EXISTS "), quote_string);
-        let timeout = |millis: &Option<i64>| optional(" TIMEOUT ", millis.map(duration));
         match self {
             Self::Query(query) => query.fmt(f),
             Self::CreateSource(source) => write!(f, "CREATE {source}"),

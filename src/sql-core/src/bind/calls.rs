@@ -1,6 +1,6 @@
 //! Binds the calls of functions.
 
-use super::signature::choose;
+use super::signature::{Match, choose};
 use super::{Binder, Result, Typed, common_type};
 use crate::aggregate::Fold;
 use crate::ast::{Expr, ExprKind};
@@ -118,11 +118,22 @@ fn mismatch(info: &FunctionInfo, given: &str, at: Position) -> SqlError {
     }
 }
 
+/// A signature that fits if string literals are read as times.
+fn with_time_literals(info: &FunctionInfo, arguments: &[Typed]) -> Option<Match> {
+    let is_text = |argument: &Typed| argument.constant().is_some() && argument.ty == SqlType::String;
+    let types =
+        Vec::from_iter(arguments.iter().map(|each| if is_text(each) { &SqlType::Null } else { &each.ty }));
+    choose(info.signatures, &types).filter(|found| {
+        let mut pairs = arguments.iter().zip(&found.parameters);
+        pairs.all(|(argument, (_, ty))| !is_text(argument) || ty.is_time() || *ty == SqlType::String)
+    })
+}
+
 impl Binder<'_> {
     fn arguments(&mut self, info: &FunctionInfo, exprs: &[Expr], at: Position) -> Result<Call> {
         let bound = self.all(exprs)?;
         let types = Vec::from_iter(bound.iter().map(|argument| &argument.ty));
-        let Some(found) = choose(info.signatures, &types) else {
+        let Some(found) = choose(info.signatures, &types).or_else(|| with_time_literals(info, &bound)) else {
             let types = Vec::from_iter(types.iter().take(20).map(|ty| ty.to_plain_string()));
             return Err(mismatch(info, &format!("({})", types.join(", ")), at));
         };
@@ -182,8 +193,8 @@ impl Binder<'_> {
         let (parameters, body) = match &lambda.kind {
             ExprKind::Lambda { parameters, body } if parameters.len() == types.len() => (parameters, body),
             _ => {
-                let example = ["x", "(k, v)", "(s, k, v)"][types.len() - 1];
-                let message = format!("Expected a lambda with as many parameters as in {example} => ....");
+                let count = ["1 parameter", "2 parameters", "3 parameters"][types.len() - 1];
+                let message = format!("This must be a lambda with {count}.");
                 return Err(SqlError::new(lambda.at, message));
             }
         };

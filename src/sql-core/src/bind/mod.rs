@@ -56,6 +56,11 @@ impl Typed {
         if let Node::Constant(value) = &self.node { Some(value) } else { None }
     }
 
+    /// Undoes [`Typed::or_null`].
+    fn failing(self) -> Self {
+        if let Node::OrNull(inner) = self.node { Self { node: *inner, ..self } } else { self }
+    }
+
     /// NULL where it would fail.
     fn or_null(self) -> Self {
         match self.node {
@@ -67,7 +72,7 @@ impl Typed {
 
 struct Binder<'a> {
     scope: &'a Scope,
-    /// The name and type of each [`Node::Local`].
+    /// The name and type of each [`Node::Local`]; only the parameters of lambdas have names.
     locals: Vec<(String, SqlType)>,
     columns: BTreeSet<usize>,
     folded_bytes: usize,

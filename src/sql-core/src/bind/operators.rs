@@ -73,7 +73,16 @@ impl Binder<'_> {
             let too_long =
                 || SqlError::new(at, format!("The result would have more than {MAX_PRECISION} digits."));
             let ty = arithmetic_type(op, left, right).ok_or_else(too_long)?;
-            Ok(self.apply(arithmetic_kernel(op, &ty), sides, true, ty, at))
+            let compute = arithmetic_kernel(op, &ty);
+            if ty == SqlType::Any || self.locals.iter().all(|(name, _)| name.is_empty()) {
+                return Ok(self.apply(compute, sides, true, ty, at));
+            }
+            // In ksqlDB, NULL makes the lambda fail, and so the whole collection NULL.
+            let checked = kernel(move |a| match a.starting_at(0).any(Value::is_null) {
+                true => Err(EvalError::new("A lambda computes with NULL; use IFNULL.")),
+                false => compute(a),
+            });
+            Ok(self.apply(checked, sides, false, ty, at))
         } else if op == Arithmetic::Add && both(|ty| *ty == SqlType::String) {
             let sides =
                 sides.into_iter().map(|side| self.coerce(side, &SqlType::String)).collect::<Result<_>>()?;

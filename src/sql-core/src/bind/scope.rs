@@ -229,7 +229,7 @@ impl Scope {
             if !is_assignable(&value.ty, ty) {
                 return Err(SqlError::new(expr.at, format!("Expected {ty:#}, but this is {:#}.", value.ty)));
             }
-            binder.coerce(value, ty)
+            binder.coerce(value.failing(), ty)
         })
     }
 
@@ -257,11 +257,8 @@ impl Scope {
         rule: impl FnOnce(&mut Binder<'a>, &Expr) -> Result<Typed, SqlError>,
     ) -> Result<BoundExpr, SqlError> {
         let mut binder = Binder::new(self);
-        let mut typed = rule(&mut binder, &self.qualify(expr))?;
         // The caller logs a failure before it uses NULL.
-        while let Node::OrNull(inner) = typed.node {
-            typed.node = *inner;
-        }
+        let typed = rule(&mut binder, &self.qualify(expr))?.failing();
         Ok(binder.finish(typed))
     }
 }

@@ -7,9 +7,9 @@ pub(crate) mod like;
 mod node;
 
 use std::borrow::Cow;
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 pub use cast::cast;
 pub(crate) use node::{Frame, Invocation, Node};
@@ -23,17 +23,18 @@ pub struct Env {
     pub now_ms: i64,
     /// Orders rows for `EARLIEST_BY_OFFSET` and `LATEST_BY_OFFSET` when their states are merged.
     pub offset: i64,
-    random: AtomicU64,
+    random: Cell<u64>,
 }
 
 impl Env {
     /// `RANDOM` and `UUID` follow the seed, so each environment needs its own.
     pub fn new(now_ms: i64, seed: u64) -> Self {
-        Self { now_ms, offset: 0, random: AtomicU64::new(mix(seed)) }
+        Self { now_ms, offset: 0, random: Cell::new(mix(seed)) }
     }
 
     pub(crate) fn random(&self) -> u64 {
-        mix(self.random.fetch_add(0x9e37_79b9_7f4a_7c15, Ordering::Relaxed))
+        self.random.set(self.random.get().wrapping_add(0x9e37_79b9_7f4a_7c15));
+        mix(self.random.get())
     }
 }
 

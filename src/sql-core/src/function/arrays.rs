@@ -24,7 +24,7 @@ catalogue! { "ARRAY":
     ARRAY_MIN ["(ARRAY<C>) -> C"] "The least element."
         Strict(|a| Ok(a.array(0).iter().min().cloned().unwrap_or_default()));
     ARRAY_REMOVE ["(ARRAY<T>, T) -> ARRAY<T>"] "The array without the elements that equal the value."
-        Nullable(|a| Ok(a.get(0).as_array().map(|all| Value::array(all.iter().filter(|each| *each != a.get(1)).cloned())).into()));
+        Nullable(remove);
     ARRAY_SORT ["(ARRAY<C>, STRING?) -> ARRAY<C>"] "The array in ASC or DESC order, with NULLs last." Strict(sort);
     ARRAY_UNION ["(ARRAY<T>, ARRAY<T>) -> ARRAY<T>"] "The different elements of both arrays."
         Strict(|a| Ok(distinct(a.array(0).iter().chain(a.array(1)))));
@@ -46,6 +46,11 @@ fn distinct<'a>(elements: impl IntoIterator<Item = &'a Value>) -> Value {
 fn select(a: &Args<'_>, is_in_second: bool) -> Value {
     let second = BTreeSet::from_iter(a.array(1));
     distinct(a.array(0).iter().filter(|element| second.contains(element) == is_in_second))
+}
+
+fn remove(a: &Args<'_>) -> Outcome {
+    let kept = a.array(0).iter().filter(|element| *element != a.get(1)).cloned();
+    Ok(if a.get(0).is_null() { Value::Null } else { Value::array(kept) })
 }
 
 fn join(a: &Args<'_>) -> Outcome {

@@ -37,7 +37,7 @@ fn step(path: &str) -> Option<(String, &str)> {
         }
     }
     let inner = path.strip_prefix(['.', '['])?;
-    let is_part = |character: char| character.is_alphanumeric() || "_:@".contains(character);
+    let is_part = |character: char| character.is_alphanumeric() || "_:@-".contains(character);
     let (name, rest) = inner.split_at(inner.find(|character| !is_part(character)).unwrap_or(inner.len()));
     let rest = if path.starts_with('[') { rest.strip_prefix(']')? } else { rest };
     (!name.is_empty()).then(|| (name.to_owned(), rest))

@@ -13,13 +13,14 @@ catalogue! { "MATHEMATICAL":
     ATAN2 ["(DOUBLE, DOUBLE) -> DOUBLE"] "The angle of the point with this y and x, in radians."
         Strict(|a| Ok(a.double(0).atan2(a.double(1)).into()));
     CBRT ["(DOUBLE) -> DOUBLE"] "The cube root." Strict(|a| Ok(a.double(0).cbrt().into()));
-    CEIL ["(N) -> N"] "The next whole number upwards." Strict(|a| Ok(whole(a.get(0), f64::ceil, Rounding::Ceiling)));
+    CEIL ["(N) -> N"] "The next whole number upwards." Prepare(|call| Ok(whole(call, f64::ceil, Rounding::Ceiling)));
     COS ["(DOUBLE) -> DOUBLE"] "The cosine of radians." Strict(|a| Ok(a.double(0).cos().into()));
     COSH ["(DOUBLE) -> DOUBLE"] "The hyperbolic cosine." Strict(|a| Ok(a.double(0).cosh().into()));
     COT ["(DOUBLE) -> DOUBLE"] "The cotangent of radians." Strict(|a| Ok(a.double(0).tan().recip().into()));
     DEGREES ["(DOUBLE) -> DOUBLE"] "Radians in degrees." Strict(|a| Ok(a.double(0).to_degrees().into()));
     EXP ["(DOUBLE) -> DOUBLE"] "e to this power." Strict(|a| Ok(a.double(0).exp().into()));
-    FLOOR ["(N) -> N"] "The next whole number downwards." Strict(|a| Ok(whole(a.get(0), f64::floor, Rounding::Floor)));
+    FLOOR ["(N) -> N"] "The next whole number downwards."
+        Prepare(|call| Ok(whole(call, f64::floor, Rounding::Floor)));
     GEO_DISTANCE ["(DOUBLE, DOUBLE, DOUBLE, DOUBLE, STRING?) -> DOUBLE"]
         "The distance between two pairs of latitude and longitude, in KM or MILES." Nullable(geo_distance);
     GREATEST ["(C, C...) -> C"] "The greatest argument that is not NULL."
@@ -59,12 +60,21 @@ fn abs(a: &Args<'_>) -> Outcome {
     })
 }
 
-fn whole(number: &Value, double: fn(f64) -> f64, rounding: Rounding) -> Value {
-    match number {
-        Value::Double(number) => double(*number).into(),
-        Value::Decimal(number) => number.rescale(0, rounding).rescale(number.scale(), rounding).into(),
-        _ => number.clone(),
+/// Rounding can add a digit that the type has no room for.
+fn fitted(number: &Decimal, ty: &SqlType) -> Outcome {
+    match ty {
+        SqlType::Decimal { precision, scale } => number.fit(*precision, *scale).map(Value::Decimal),
+        _ => Ok(number.clone().into()),
     }
+}
+
+fn whole(call: &Call, double: fn(f64) -> f64, rounding: Rounding) -> Kernel {
+    let ty = call.result.clone();
+    kernel(move |a| match a.get(0) {
+        Value::Double(number) => Ok(double(*number).into()),
+        Value::Decimal(number) => fitted(&number.rescale(0, rounding).rescale(number.scale(), rounding), &ty),
+        number => Ok(number.clone()),
+    })
 }
 
 fn log(a: &Args<'_>) -> Outcome {
@@ -79,10 +89,11 @@ fn round(call: &mut Call, rounding: Rounding) -> Kernel {
     if let (SqlType::Decimal { precision, scale }, 1) = (&call.result, call.arguments.len()) {
         call.result = SqlType::Decimal { precision: precision.saturating_sub(*scale).max(1), scale: 0 };
     }
+    let ty = call.result.clone();
     kernel(move |a| {
         Ok(match (a.get(0), a.len()) {
-            (Value::Decimal(number), 1) => number.rescale(0, rounding).into(),
-            (Value::Decimal(number), _) => number.round(a.int(1), rounding).into(),
+            (Value::Decimal(number), 1) => fitted(&number.rescale(0, rounding), &ty)?,
+            (Value::Decimal(number), _) => fitted(&number.round(a.int(1), rounding), &ty)?,
             (Value::Double(number), 1) if rounding == Rounding::Down => Value::BigInt(*number as i64),
             (Value::Double(number), 1) => {
                 Value::BigInt((number.floor() + f64::from(u8::from(number - number.floor() >= 0.5))) as i64)

@@ -30,10 +30,13 @@ const OPERATORS: [(&str, u8, Option<Arithmetic>); 6] = [
 /// The functions whose first argument is a unit. Elsewhere `DAYS` may name a column.
 const WITH_UNIT: [&str; 6] = ["DATEADD", "DATESUB", "TIMEADD", "TIMESUB", "TIMESTAMPADD", "TIMESTAMPSUB"];
 
+/// Small on the stack, of which the recursion needs much in builds without optimisation.
+type Tree = Box<Expr>;
+
 impl Parser<'_> {
     /// Makes every expression, after its operands, and so bounds the height of the tree.
-    fn node(&mut self, kind: ExprKind, at: Position) -> Result<Expr> {
-        let expr = Expr { kind, at };
+    fn node(&mut self, kind: ExprKind, at: Position) -> Result<Tree> {
+        let expr = Box::new(Expr { kind, at });
         let first_operand = self.heights.len().saturating_sub(expr.children().len());
         let height = self.heights.drain(first_operand..).max().unwrap_or(0) + 1;
         self.heights.push(height);
@@ -41,6 +44,10 @@ impl Parser<'_> {
     }
 
     pub fn expression(&mut self) -> Result<Expr> {
+        self.tree().map(|tree| *tree)
+    }
+
+    fn tree(&mut self) -> Result<Tree> {
         self.nested(|parser| {
             parser.chain("OR", ExprKind::Or, |parser| parser.chain("AND", ExprKind::And, Self::negation))
         })
@@ -50,20 +57,20 @@ impl Parser<'_> {
         &mut self,
         keyword: &'static str,
         join: fn(Vec<Expr>) -> ExprKind,
-        operand: fn(&mut Self) -> Result<Expr>,
-    ) -> Result<Expr> {
+        operand: fn(&mut Self) -> Result<Tree>,
+    ) -> Result<Tree> {
         let (at, first) = (self.at(), operand(self)?);
         if !self.peek().is(keyword) {
             return Ok(first);
         }
-        let mut parts = vec![first];
+        let mut parts = vec![*first];
         while self.eat_quietly(keyword) {
-            parts.push(operand(self)?);
+            parts.push(*operand(self)?);
         }
         self.node(join(parts), at)
     }
 
-    fn negation(&mut self) -> Result<Expr> {
+    fn negation(&mut self) -> Result<Tree> {
         let mut places = Vec::new();
         while self.peek().is("NOT") {
             places.push(self.advance().at);
@@ -71,31 +78,31 @@ impl Parser<'_> {
         let value = self.value(1)?;
         let mut expr = self.predicate(value)?;
         while let Some(at) = places.pop() {
-            expr = self.node(ExprKind::Not(expr.into()), at)?;
+            expr = self.node(ExprKind::Not(expr), at)?;
         }
         Ok(expr)
     }
 
-    fn operand(&mut self) -> Result<Box<Expr>> {
-        self.value(1).map(Box::new)
+    fn operand(&mut self) -> Result<Tree> {
+        self.value(1)
     }
 
-    fn predicate(&mut self, value: Expr) -> Result<Expr> {
+    fn predicate(&mut self, value: Tree) -> Result<Tree> {
         let at = self.at();
         if let Some((_, op)) = COMPARISONS.iter().find(|(symbol, _)| self.eat_quietly(symbol)) {
-            let kind = ExprKind::Compare { op: *op, left: value.into(), right: self.operand()? };
+            let kind = ExprKind::Compare { op: *op, left: value, right: self.operand()? };
             return self.node(kind, at);
         }
         if !["IS", "NOT", "BETWEEN", "IN", "LIKE"].iter().any(|keyword| self.peek().is(keyword)) {
             return Ok(value);
         }
-        let (kind, negated) = self.keyword_predicate(value.into())?;
+        let (kind, negated) = self.keyword_predicate(value)?;
         let expr = self.node(kind, at)?;
-        if negated { self.node(ExprKind::Not(expr.into()), at) } else { Ok(expr) }
+        if negated { self.node(ExprKind::Not(expr), at) } else { Ok(expr) }
     }
 
     /// The predicate, and whether it is negated.
-    fn keyword_predicate(&mut self, value: Box<Expr>) -> Result<(ExprKind, bool)> {
+    fn keyword_predicate(&mut self, value: Tree) -> Result<(ExprKind, bool)> {
         let (is, negated) = (self.eat_quietly("IS"), self.eat("NOT"));
         let kind = if is && self.eat("NULL") {
             ExprKind::IsNull(value)
@@ -128,22 +135,26 @@ impl Parser<'_> {
     }
 
     /// An expression whose operators have at least this strength.
-    fn value(&mut self, strength: u8) -> Result<Expr> {
-        let mut left = self.signed()?;
+    fn value(&mut self, strength: u8) -> Result<Tree> {
+        let first = self.signed()?;
+        self.operations(first, strength)
+    }
+
+    fn operations(&mut self, mut left: Tree, strength: u8) -> Result<Tree> {
         while let Some((_, own, op)) =
             OPERATORS.iter().find(|each| each.1 >= strength && self.peek().is(each.0))
         {
             let (at, right) = (self.advance().at, self.value(own + 1)?);
             let kind = match op {
-                Some(op) => ExprKind::Arithmetic { op: *op, left: left.into(), right: right.into() },
-                None => ExprKind::Call { name: "CONCAT".to_owned(), arguments: vec![left, right] },
+                Some(op) => ExprKind::Arithmetic { op: *op, left, right },
+                None => ExprKind::Call { name: "CONCAT".to_owned(), arguments: vec![*left, *right] },
             };
             left = self.node(kind, at)?;
         }
         Ok(left)
     }
 
-    fn signed(&mut self) -> Result<Expr> {
+    fn signed(&mut self) -> Result<Tree> {
         let mut places = Vec::new();
         // A minus sign before a number belongs to the literal.
         while self.peek().is("+") || self.peek().is("-") && self.ahead(1).kind != Kind::Number {
@@ -152,22 +163,22 @@ impl Parser<'_> {
         let primary = self.primary()?;
         let mut expr = self.suffixes(primary)?;
         while let Some(at) = places.pop() {
-            expr = self.node(ExprKind::Negate(expr.into()), at)?;
+            expr = self.node(ExprKind::Negate(expr), at)?;
         }
         Ok(expr)
     }
 
-    fn suffixes(&mut self, mut base: Expr) -> Result<Expr> {
+    fn suffixes(&mut self, mut base: Tree) -> Result<Tree> {
         loop {
             let at = self.at();
             let kind = if self.eat_quietly("[") {
-                let index = self.expression()?.into();
+                let index = self.tree()?;
                 self.expect("]")?;
-                ExprKind::Subscript { base: base.into(), index }
+                ExprKind::Subscript { base, index }
             } else if !self.ahead(1).is("*") && self.eat_quietly("->") {
-                ExprKind::Field { base: base.into(), field: self.any_name()? }
+                ExprKind::Field { base, field: self.any_name()? }
             } else if self.peek().is("AT") && self.ahead(1).is("TIME") && self.phrase("AT TIME ZONE")? {
-                ExprKind::AtTimeZone { value: base.into(), zone: self.string()? }
+                ExprKind::AtTimeZone { value: base, zone: self.string()? }
             } else {
                 return Ok(base);
             };
@@ -175,10 +186,10 @@ impl Parser<'_> {
         }
     }
 
-    fn primary(&mut self) -> Result<Expr> {
+    fn primary(&mut self) -> Result<Tree> {
         let at = self.at();
         if self.eat_quietly("(") {
-            let inner = self.expression()?;
+            let inner = self.tree()?;
             return self.expect(")").map(|()| inner);
         }
         let opens = |parser: &Self, word, symbol| parser.peek().is(word) && parser.ahead(1).is(symbol);
@@ -209,7 +220,7 @@ impl Parser<'_> {
         }
         if let Some(ty) = simple_type(&name.text).filter(|_| self.peek().kind == Kind::String) {
             let text = ExprKind::Literal(self.string()?.into());
-            return Ok(ExprKind::Cast { value: self.node(text, at)?.into(), ty });
+            return Ok(ExprKind::Cast { value: self.node(text, at)?, ty });
         }
         Ok(if self.eat_quietly(".") {
             ExprKind::Column { qualifier: Some(name), name: self.any_name()? }
@@ -238,7 +249,7 @@ impl Parser<'_> {
 
     fn case(&mut self) -> Result<ExprKind> {
         self.advance();
-        let operand = if self.sees("WHEN") { None } else { Some(self.expression()?.into()) };
+        let operand = if self.sees("WHEN") { None } else { Some(self.tree()?) };
         let mut branches = Vec::new();
         self.expect("WHEN")?;
         while branches.is_empty() || self.eat("WHEN") {
@@ -246,14 +257,14 @@ impl Parser<'_> {
             self.expect("THEN")?;
             branches.push((condition, self.expression()?));
         }
-        let otherwise = if self.eat("ELSE") { Some(self.expression()?.into()) } else { None };
+        let otherwise = if self.eat("ELSE") { Some(self.tree()?) } else { None };
         self.expect("END").map(|()| ExprKind::Case { operand, branches, otherwise })
     }
 
     fn cast(&mut self) -> Result<ExprKind> {
         self.advance();
         self.expect("(")?;
-        let value = self.expression()?.into();
+        let value = self.tree()?;
         self.expect("AS")?;
         let ty = self.sql_type()?;
         self.expect(")").map(|()| ExprKind::Cast { value, ty })
@@ -285,7 +296,7 @@ impl Parser<'_> {
         let arguments = self.list_until(")", |parser| {
             if std::mem::take(&mut wants_unit) {
                 let (at, unit) = (parser.at(), parser.unit()?);
-                parser.node(ExprKind::Unit(unit), at)
+                parser.node(ExprKind::Unit(unit), at).map(|unit| *unit)
             } else if parser.is_lambda() {
                 parser.lambda()
             } else {
@@ -318,8 +329,8 @@ impl Parser<'_> {
         let (parameters, outer) =
             (Vec::from_iter(names.into_iter().map(|name| name.text)), self.parameters.len());
         self.parameters.extend(parameters.iter().cloned());
-        let body = self.expression()?.into();
+        let body = self.tree()?;
         self.parameters.truncate(outer);
-        self.node(ExprKind::Lambda { parameters, body }, at)
+        self.node(ExprKind::Lambda { parameters, body }, at).map(|lambda| *lambda)
     }
 }

@@ -17,7 +17,9 @@ pub fn format_double(number: f64) -> String {
     if number.is_nan() || number == 0.0 || (1e-3..1e7).contains(&number.abs()) {
         return format!("{number:?}");
     }
-    let text = format!("{number:E}");
+    // Java has at least two digits, which shows in the smallest double.
+    let text =
+        if number.abs() == f64::from_bits(1) { format!("{number:.1E}") } else { format!("{number:E}") };
     if text.contains('.') { text } else { text.replace('E', ".0E") }
 }
 
