@@ -1,6 +1,8 @@
 //! Why an instance stops, and which errors only make a thread start its tasks again.
 
-use milena_client::{ClientError, ProduceError, TransactionError};
+use std::fmt::Display;
+
+use milena_client::{ClientError, Offset, ProduceError, TopicPartition, TransactionError};
 use milena_types::ErrorCode;
 
 /// Why an instance cannot start, or has stopped. Its uncommitted work is done again by the next owner of its tasks.
@@ -27,12 +29,25 @@ pub enum StreamsError {
         /// What is wrong.
         reason: String,
     },
+    /// The instance was closed, but its last work may not be committed.
+    #[error("the last commit has failed: {0}")]
+    LastCommit(String),
     /// A request failed for good.
     #[error(transparent)]
     Client(#[from] ClientError),
     /// Records cannot be written or committed.
     #[error(transparent)]
     Write(#[from] TransactionError),
+}
+
+impl StreamsError {
+    /// No handler can skip this, because the number of records is unknown.
+    pub(crate) fn unreadable(at: &TopicPartition, offset: Offset, error: impl Display) -> StreamsError {
+        let TopicPartition { topic, partition } = at;
+        StreamsError::Record(format!(
+            "topic {topic}, partition {partition} cannot be read from offset {offset}: {error}"
+        ))
+    }
 }
 
 /// An error of work that is not committed yet.

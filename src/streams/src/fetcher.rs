@@ -5,16 +5,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_client::{Client, ClientError, FetchOptions, FetchedBatches, Isolation, Offset, TopicPartition};
+use milena_client::{
+    Client, ClientError, FetchOptions, FetchedBatches, Isolation, Offset, OffsetSpec, TopicPartition,
+};
 use milena_runtime::sync::Notify;
 use milena_runtime::{Lane, Shared};
-use milena_types::{Instant, NodeId};
+use milena_types::{ErrorCode, Instant, NodeId};
 
 /// How long a broker may wait for records.
 const WAIT_MIN: Duration = Duration::from_millis(5);
 const WAIT_MAX: Duration = Duration::from_millis(500);
 /// The pause after an error.
 const BACKOFF: Duration = Duration::from_millis(100);
+/// How long a partition may end before a reader's offset. A leader that was replaced without knowing it has a short log.
+const SHORT_LOG_MAX: Duration = Duration::from_secs(120);
+/// How long a fetch waits to learn why an offset is out of range.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 /// The bytes that one fetch asks for in each partition.
 const PARTITION_BYTES_MIN: usize = 1 << 10;
 const PARTITION_BYTES_MAX: usize = 1 << 20;
@@ -45,6 +51,8 @@ struct Slot {
     end: Option<Offset>,
     ready: Option<Result<FetchedBatches, ClientError>>,
     is_in_flight: bool,
+    /// Since when the partition seems to end before `offset`.
+    short_since: Option<Instant>,
     /// When it last got a result.
     served: Instant,
     reader: Arc<Notify>,
@@ -88,6 +96,14 @@ impl Slots {
 }
 
 impl Slot {
+    /// The partition seems to end before the offset. Returns whether to ask again before the reader is told.
+    fn may_wait(&mut self, now: Instant) -> bool {
+        if self.short_since.is_none() {
+            tracing::warn!("{} ends before offset {}; its leader may have changed", self.at, self.offset);
+        }
+        now.since(*self.short_since.get_or_insert(now)) < SHORT_LOG_MAX
+    }
+
     /// Takes the result of a fetch. Returns false if it has to be repeated.
     fn answered(&mut self, result: Option<Result<FetchedBatches, ClientError>>, now: Instant) -> bool {
         self.is_in_flight = false;
@@ -100,7 +116,7 @@ impl Slot {
             }
             Some(Err(error)) => self.ready = Some(Err(error)),
             Some(Ok(fetched)) => {
-                self.end = Some(fetched.end_offset);
+                (self.end, self.short_since) = (Some(fetched.end_offset), None);
                 if fetched.next_offset > self.offset {
                     (self.offset, self.served) = (fetched.next_offset, now);
                     self.ready = Some(Ok(fetched));
@@ -131,7 +147,16 @@ impl Fetcher {
     /// Starts to read `at` from `offset`. `reader` is notified of news.
     pub(crate) fn open(&self, at: TopicPartition, offset: Offset, reader: &Arc<Notify>) -> Feed {
         let (reader, served) = (reader.clone(), self.0.client.runtime().clock.now());
-        let slot = Slot { at, offset, end: None, ready: None, is_in_flight: false, served, reader };
+        let slot = Slot {
+            at,
+            offset,
+            end: None,
+            ready: None,
+            is_in_flight: false,
+            short_since: None,
+            served,
+            reader,
+        };
         let id = self.0.change(|slots| {
             slots.next_id += 1;
             slots.by_id.insert(slots.next_id, slot);
@@ -188,22 +213,37 @@ impl Inner {
 
     async fn fetch(self: Arc<Inner>, node: NodeId, Fetch { ids, wanted, options }: Fetch) {
         let mut response = self.client.fetch_batches(node, &wanted, &options).await;
-        let now = self.client.runtime().clock.now();
         let (mut has_failed, mut has_records) = (false, false);
-        self.change(|slots| {
-            for (id, (at, _)) in ids.iter().zip(&wanted) {
-                let result =
-                    response.as_mut().map_or_else(|error| Some(Err(error.clone())), |all| all.remove(at));
+        for (id, (at, offset)) in ids.iter().zip(&wanted) {
+            let result =
+                response.as_mut().map_or_else(|error| Some(Err(error.clone())), |all| all.remove(at));
+            let is_out_of_range =
+                matches!(&result, Some(Err(error)) if error.code() == Some(ErrorCode::OffsetOutOfRange));
+            let is_short = is_out_of_range && !self.was_deleted(at, *offset).await;
+            let now = self.client.runtime().clock.now();
+            self.slots.with_now(|slots| {
                 if let Some(slot) = slots.by_id.get_mut(id) {
+                    let result = result.filter(|_| !(is_short && slot.may_wait(now)));
                     has_failed |= !slot.answered(result, now);
                     has_records |= slot.ready.is_some();
                 }
-            }
-        });
+            });
+        }
         if has_failed && !has_records {
             self.client.runtime().sleep(BACKOFF).await;
         }
         self.change(|slots| slots.busy.remove(&Some(node)));
+    }
+
+    /// Whether `offset` is known to be below the start of the partition. Also looks for a new leader.
+    async fn was_deleted(&self, at: &TopicPartition, offset: Offset) -> bool {
+        let start = async {
+            self.client.refresh_metadata(std::slice::from_ref(at)).await?;
+            self.client
+                .list_offsets(&at.topic, at.partition, OffsetSpec::Earliest, Isolation::ReadUncommitted)
+                .await
+        };
+        matches!(self.client.runtime().timeout(LOOKUP_TIMEOUT, start).await, Ok(Ok(start)) if offset < start.offset)
     }
 
     async fn refresh(self: Arc<Inner>, partitions: Vec<TopicPartition>) {

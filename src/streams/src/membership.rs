@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_client::{
-    ClientError, GroupMetadata, StreamsAssignment, StreamsMember, StreamsMemberConfig, StreamsStatus, Tasks,
+    Client, ClientError, GroupMetadata, StreamsAssignment, StreamsMember, StreamsMemberConfig, StreamsStatus,
+    Tasks,
 };
 use milena_runtime::sync::Notify;
 use milena_runtime::{Lane, Shared, Task};
@@ -19,6 +20,10 @@ const EAGER_INTERVAL: Duration = Duration::from_millis(500);
 const EAGER_SPAN: Duration = Duration::from_secs(6);
 /// How long topics may be missing.
 const MISSING_TOPICS_MAX: Duration = Duration::from_secs(60);
+/// The client pauses for longer than this before it repeats a request, unless `retry.backoff.ms` was lowered.
+const REPEATED_AFTER: Duration = Duration::from_millis(50);
+/// How long the check of an assignment may delay the next heartbeat.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a thread that stops tries to tell the group.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -48,16 +53,21 @@ pub(crate) struct Membership {
 }
 
 impl Membership {
-    /// Joins the group. `thread` is notified of each new assignment.
+    /// Joins the group. `client` also commits, so that both reach the same coordinator. `thread` is notified of each
+    /// new assignment.
     pub(crate) fn join(
         instance: &Arc<Instance>,
+        client: &Client,
         config: StreamsMemberConfig,
         thread: &Arc<Notify>,
     ) -> Membership {
         let (standing, changed) = (instance.runtime.shared(Standing::default()), Arc::new(Notify::new()));
         let heartbeats = Heartbeats {
             instance: instance.clone(),
-            member: StreamsMember::new(&instance.client.with_own_connections(), config),
+            client: client.clone(),
+            member: StreamsMember::new(client, config.clone()),
+            config,
+            may_have_missed: false,
             standing: standing.clone(),
             changed: changed.clone(),
             thread: thread.clone(),
@@ -105,7 +115,11 @@ impl Membership {
 
 struct Heartbeats {
     instance: Arc<Instance>,
+    client: Client,
+    config: StreamsMemberConfig,
     member: StreamsMember,
+    /// An answer may have been lost. Apache Kafka sends each assignment only once.
+    may_have_missed: bool,
     standing: Shared<Standing>,
     changed: Arc<Notify>,
     thread: Arc<Notify>,
@@ -140,13 +154,43 @@ impl Heartbeats {
         if is_silent {
             return EAGER_INTERVAL;
         }
-        match self.member.heartbeat(&running).await {
-            Ok(answer) => self.answered(answer),
+        let answer = self.member.heartbeat(&running).await;
+        self.may_have_missed |=
+            answer.is_err() || self.instance.runtime.clock.now().since(now) > REPEATED_AFTER;
+        match answer {
+            Ok(answer) => {
+                let (tasks, pause) = (answer.tasks.clone(), self.answered(answer));
+                if self.may_have_missed {
+                    self.check_assignment(&tasks).await;
+                }
+                pause
+            }
             Err(error) => {
                 self.failed(error);
                 EAGER_INTERVAL
             }
         }
+    }
+
+    /// Joins again if the coordinator has assigned other tasks than `known`.
+    async fn check_assignment(&mut self, known: &Tasks) {
+        let groups = [self.config.group.clone()];
+        let described =
+            self.instance.runtime.timeout(CHECK_TIMEOUT, self.client.describe_streams_groups(&groups)).await;
+        let (Ok(Ok(mut described)), Some(member)) = (described, self.member.group_metadata()) else { return };
+        let Some(Ok(group)) = described.remove(&member.group) else { return };
+        self.may_have_missed = false;
+        if group.members.get(&member.member_id).is_some_and(|described| described.tasks != *known) {
+            tracing::warn!("an assignment was lost on its way, so the member joins again");
+            self.member = StreamsMember::new(&self.client, self.config.clone());
+            self.lose_tasks();
+        }
+    }
+
+    fn lose_tasks(&self) {
+        self.standing
+            .with_now(|standing| (standing.assigned, standing.member, standing.is_lost) = (None, None, true));
+        self.thread.notify_one();
     }
 
     fn answered(&mut self, answer: StreamsAssignment) -> Duration {
@@ -202,10 +246,7 @@ impl Heartbeats {
         let was_member = self.standing.with_now(|standing| standing.member.is_some());
         let is_removed = was_member && self.member.group_metadata().is_none();
         if is_removed {
-            self.standing.with_now(|standing| {
-                (standing.assigned, standing.member, standing.is_lost) = (None, None, true)
-            });
-            self.thread.notify_one();
+            self.lose_tasks();
         }
         if (is_removed && error.code() != Some(ErrorCode::FencedInstanceId))
             || crate::error::is_temporary(&error)

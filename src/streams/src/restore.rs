@@ -10,8 +10,8 @@ use bytes::Bytes;
 use futures_util::future::try_join_all;
 use milena_batch::{Codecs, Limits};
 use milena_client::{
-    ClientError, FetchedBatches, Isolation, Offset, OffsetReset, OffsetSpec, PartitionIndex, TaskId,
-    Timestamp, TopicName, TopicPartition,
+    Client, ClientError, CommittedOffsets, FetchedBatches, Isolation, Offset, OffsetReset, OffsetSpec,
+    PartitionIndex, TaskId, Timestamp, TopicName, TopicPartition,
 };
 use milena_runtime::sync::Notify;
 use milena_streams_core::{Progress, Read, Source, Store, StoreError, StoreSpec};
@@ -32,21 +32,22 @@ pub(crate) struct Prepared {
     /// The index of each source that has the task's partition, and where to continue there.
     pub(crate) inputs: Vec<(usize, TopicPartition, Offset)>,
     pub(crate) progress: Progress,
-    /// Whether an input has no committed offset.
-    pub(crate) is_new: bool,
+    /// What the coordinator has answered for the inputs.
+    pub(crate) committed: CommittedOffsets,
 }
 
-/// Restores an active task. `None` if that has failed the instance.
-pub(crate) async fn prepare(instance: &Instance, task: &TaskId) -> Option<Prepared> {
+/// Restores an active task. `client` is the one with which its thread reaches the coordinator. `None` if the restore has
+/// failed the instance.
+pub(crate) async fn prepare(instance: &Instance, client: &Client, task: &TaskId) -> Option<Prepared> {
     loop {
-        match prepare_once(instance, task).await {
+        match prepare_once(instance, client, task).await {
             Ok(prepared) => return Some(prepared),
             Err(setback) => instance.may_retry(&format!("task {task}"), setback).await.then_some(())?,
         }
     }
 }
 
-async fn prepare_once(instance: &Instance, task: &TaskId) -> Result<Prepared, Setback> {
+async fn prepare_once(instance: &Instance, client: &Client, task: &TaskId) -> Result<Prepared, Setback> {
     let (_, part) = instance.subtopology(task)?;
     let mut claims = Vec::new();
     for spec in &part.stores {
@@ -67,7 +68,7 @@ async fn prepare_once(instance: &Instance, task: &TaskId) -> Result<Prepared, Se
     }
     // after this, no transaction of an earlier owner can commit, so the ends of the changelogs come second
     let partitions = sources.iter().map(|(_, at)| at.clone()).collect();
-    let committed = instance.client.stable_offsets(instance.topology.application_id(), &partitions).await?;
+    let committed = client.stable_offsets(instance.topology.application_id(), &partitions).await?;
     let mut progress = Progress::default();
     committed.values().for_each(|offset| progress.merge(Progress::decode(&offset.metadata)));
     let restore = async |(spec, claim)| {
@@ -86,7 +87,7 @@ async fn prepare_once(instance: &Instance, task: &TaskId) -> Result<Prepared, Se
         };
         inputs.push((index, at, offset));
     }
-    Ok(Prepared { is_new: committed.len() < inputs.len(), claims, inputs, progress })
+    Ok(Prepared { claims, inputs, progress, committed })
 }
 
 /// Where `auto.offset.reset` lets a task start in `at`. `why` completes a sentence about the partition.
@@ -267,7 +268,9 @@ impl<'a> Follower<'a> {
                         self.start_over("no longer has the offset where the local state ends")?;
                         return Err(Setback::Retry(error.to_string()));
                     }
-                    Some(Err(error)) => return Err(error.into()),
+                    Some(Err(error)) => {
+                        return Err(StreamsError::unreadable(at, self.offsets[at], error).into());
+                    }
                     None => {}
                 }
                 lag += feed
@@ -283,8 +286,9 @@ impl<'a> Follower<'a> {
         let (from, partition) = (self.offsets[at], at.partition.get());
         for batch in fetched.batches {
             let (mut writes, mut count) = (Writes::default(), 0);
-            for record in self.codecs.records(&batch, &Limits::default()).map_err(ClientError::from)? {
-                let record = record.map_err(ClientError::from)?;
+            let unreadable = |error| StreamsError::unreadable(at, batch.header.base_offset, error);
+            for record in self.codecs.records(&batch, &Limits::default()).map_err(unreadable)? {
+                let record = record.map_err(unreadable)?;
                 if record.offset >= from {
                     count += 1;
                     self.spec

@@ -121,8 +121,8 @@ impl Streams {
         self.instance.control.order(|orders| orders.is_paused = false);
     }
 
-    /// Commits, leaves the group, saves the stores and releases the state directory. Returns the failure of the
-    /// instance if it had one. Without a reachable broker, this takes a few times the client's `api_timeout`.
+    /// Commits, leaves the group, saves the stores and releases the state directory. Fails if the instance has failed,
+    /// or its last commit does. Without a reachable broker, this takes a few times the client's `api_timeout`.
     pub async fn close(&self) -> Result<(), StreamsError> {
         self.instance.control.order(|orders| orders.is_stopping = true);
         self.until_stopped().await

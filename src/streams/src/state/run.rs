@@ -18,8 +18,8 @@ use super::table::{Entry, Small, Span};
 
 /// Lookups use the sections, so the log's own index is sparse.
 pub(super) const LOG_CONFIG: LogConfig = LogConfig { index_interval_bytes: 1 << 20, ..LogConfig::DEFAULT };
-/// A cursor reads this many blocks at once.
-const READ_AHEAD_BLOCKS: usize = 16;
+/// A cursor reads the blocks that fit into this many bytes at once, and at least one.
+const READ_AHEAD_BYTES: u64 = 48 << 10;
 
 /// Why the local state cannot be read or written.
 #[derive(Debug, thiserror::Error)]
@@ -252,7 +252,9 @@ impl Cursor {
         while !self.entries.advance()? {
             match &self.index {
                 Some(index) if self.next_block < index.firsts.len() => {
-                    let to = index.firsts.len().min(self.next_block + READ_AHEAD_BLOCKS);
+                    let limit = index.starts[self.next_block].saturating_add(READ_AHEAD_BYTES);
+                    let to =
+                        (index.starts.partition_point(|start| *start <= limit) - 1).max(self.next_block + 1);
                     self.entries = self.run.blocks(self.section, index, self.next_block, to).await?;
                     self.next_block = to;
                 }

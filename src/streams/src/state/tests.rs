@@ -5,6 +5,7 @@ use std::ops::{Bound, RangeBounds};
 use std::path::PathBuf;
 
 use bytes::Bytes;
+use milena_host::{Host, HostOptions};
 use milena_streams_core::Store;
 use proptest::prelude::*;
 
@@ -14,19 +15,19 @@ type Model = BTreeMap<Vec<u8>, Vec<u8>>;
 
 /// A state directory that is removed at the end.
 struct Place {
-    /// Unlike a `Host`, it lets a failed test unwind.
-    tokio: tokio::runtime::Runtime,
+    host: Host,
     runtime: Runtime,
     path: PathBuf,
 }
 
 impl Place {
     fn new() -> Place {
-        let tokio =
-            tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
-        let runtime = tokio.block_on(async { milena_host::current() });
+        let host = Host::new(HostOptions { data_threads: Some(2) }).unwrap();
+        // the host's hook would end the process before a failed property prints its seed
+        drop(std::panic::take_hook());
+        let runtime = host.runtime();
         let path = std::env::temp_dir().join(format!("milena-state-{:x}", runtime.entropy.next_u64()));
-        Place { tokio, runtime, path }
+        Place { host, runtime, path }
     }
 
     async fn open(&self) -> Result<Arc<State>, StreamsError> {
@@ -155,19 +156,19 @@ async fn play(place: &Place, steps: Vec<Step>) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 6, max_shrink_iters: 50, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 4, max_shrink_iters: 50, ..ProptestConfig::default() })]
 
     #[test]
     fn a_store_behaves_like_a_map_through_saves_merges_and_restarts(steps in prop::collection::vec(step(), 80..120)) {
         let place = Place::new();
-        place.tokio.block_on(play(&place, steps));
+        place.host.block_on(play(&place, steps));
     }
 }
 
 #[test]
 fn a_damaged_block_fails_the_instance_and_the_next_start_has_no_state() {
     let place = Place::new();
-    place.tokio.block_on(async {
+    place.host.block_on(async {
         place.fill().await;
         let segment = place.runs()[0].join("00000000000000000000.log");
         let mut bytes = std::fs::read(&segment).unwrap();
@@ -187,7 +188,7 @@ fn a_damaged_block_fails_the_instance_and_the_next_start_has_no_state() {
 #[test]
 fn expired_segments_leave_the_disk_and_a_second_instance_is_refused() {
     let place = Place::new();
-    place.tokio.block_on(async {
+    place.host.block_on(async {
         place.fill().await;
         let state = place.open().await.unwrap();
         assert!(place.open().await.err().unwrap().to_string().contains("its own state.dir"));

@@ -25,10 +25,9 @@ use crate::restore::{Prepared, reset_offset};
 use crate::state::{Changes, Claim, View};
 use crate::{Handler, Role, StreamsError};
 
-/// A task gives way to the others after about this time, or this many records or bytes.
+/// A task gives way to the others after about this time, or this many records.
 const SLICE_TIME: Duration = Duration::from_millis(5);
 const SLICE_RECORDS_MAX: usize = 2048;
-const SLICE_BYTES_MAX: usize = 256 << 10;
 /// The default of `offset.metadata.max.bytes`.
 const METADATA_MAX: usize = 4096;
 
@@ -60,8 +59,8 @@ pub(super) struct ActiveTask {
     stores: Vec<OwnStore>,
     /// Whether there is something to commit.
     pub(super) is_dirty: bool,
-    /// The records of the next slice.
-    slice: usize,
+    /// Until its first commit: the committed offsets from which it has started.
+    started_from: Option<CommittedOffsets>,
     /// Output that no broker would accept.
     refused: Counters,
 }
@@ -94,22 +93,15 @@ impl ActiveTask {
         let reader = |(source, at, offset): (usize, TopicPartition, Offset)| {
             Reader::new(source, at.clone(), tools.fetcher.open(at, offset, &tools.wake), offset)
         };
-        let (readers, refused) = (prepared.inputs.into_iter().map(reader).collect(), Counters::default());
         // a start at the latest offset must not be repeated later
-        Ok(ActiveTask {
-            id,
-            subtopology,
-            task,
-            readers,
-            stores,
-            is_dirty: prepared.is_new,
-            slice: 1,
-            refused,
-        })
+        let (is_dirty, started_from) =
+            (prepared.committed.len() < prepared.inputs.len(), Some(prepared.committed));
+        let (readers, refused) = (prepared.inputs.into_iter().map(reader).collect(), Counters::default());
+        Ok(ActiveTask { id, subtopology, task, readers, stores, is_dirty, started_from, refused })
     }
 
-    pub(super) fn has_stores(&self) -> bool {
-        !self.stores.is_empty()
+    pub(super) fn store_count(&self) -> usize {
+        self.stores.len()
     }
 
     pub(super) fn set_cache_limit(&mut self, bytes: usize) {
@@ -130,11 +122,13 @@ impl ActiveTask {
         self.readers.iter().map(Reader::lag).sum()
     }
 
-    /// Works for a short time. Returns when there is more to do without new records, if ever.
+    /// Works for a short time, or until its changes have grown by `room` bytes. Returns when there is more to do
+    /// without new records, if ever.
     pub(super) async fn work(
         &mut self,
         tools: &mut Tools,
         unit: &mut Unit<'_>,
+        room: usize,
     ) -> Result<Option<Instant>, Setback> {
         let start = tools.instance.runtime.now();
         let (now, wall) = (start.monotonic, start.wall.get());
@@ -143,8 +137,8 @@ impl ActiveTask {
             self.task.punctuate(wall).await.map_err(failed)?;
             self.pass_on(tools, unit, None).await?;
         }
-        let mut bytes = 0;
-        for _ in 0..self.slice {
+        let (full, until) = (self.uncommitted_bytes() + room, now.after(SLICE_TIME));
+        for _ in 0..SLICE_RECORDS_MAX {
             self.fill(tools).await?;
             let heads = self.readers.iter_mut().map(|reader| reader.head(now));
             let index = match choose(heads, tools.instance.config.max_task_idle, now) {
@@ -156,17 +150,14 @@ impl ActiveTask {
                     return Ok(until.into_iter().chain(self.task.next_punctuation().map(after)).min());
                 }
             };
-            let Some((input, size)) = self.readers[index].take() else { break };
+            let Some(input) = self.readers[index].take() else { break };
             self.is_dirty = true;
             self.task.process(input, wall).await.map_err(failed)?;
             self.pass_on(tools, unit, Some(index)).await?;
-            bytes += size;
-            if bytes > SLICE_BYTES_MAX.min(tools.instance.budget.uncommitted / 4) {
+            if self.uncommitted_bytes() >= full || tools.instance.runtime.clock.now() >= until {
                 break;
             }
         }
-        let is_slow = tools.instance.runtime.clock.now().since(now) > SLICE_TIME;
-        self.slice = if is_slow { self.slice.div_ceil(2) } else { SLICE_RECORDS_MAX.min(self.slice * 2) };
         Ok(Some(now))
     }
 
@@ -188,7 +179,9 @@ impl ActiveTask {
                         offset,
                     );
                 }
-                result => result?,
+                result => {
+                    result.map_err(|error| StreamsError::unreadable(&reader.at, reader.position(), error))?
+                }
             }
             self.is_dirty |= reader.position() != before;
         }
@@ -257,50 +250,52 @@ impl ActiveTask {
         Ok(())
     }
 
-    /// The first step of a commit: empties the cache, and sends one changelog record for each changed key.
+    /// The first step of a commit: empties the cache.
+    pub(super) async fn flush(&mut self, tools: &mut Tools, unit: &mut Unit<'_>) -> Result<(), Setback> {
+        self.task.flush().await.map_err(failed)?;
+        self.pass_on(tools, unit, None).await
+    }
+
+    /// The second step, for the store at `index` if there is one: sends a changelog record for each changed key.
     pub(super) async fn send_changes(
         &mut self,
+        index: usize,
         tools: &mut Tools,
         unit: &mut Unit<'_>,
     ) -> Result<(), Setback> {
-        self.task.flush().await.map_err(failed)?;
-        self.pass_on(tools, unit, None).await?;
         let (stream_time, max) = (self.task.stream_time(), tools.instance.config.max_request_bytes);
         let time = if stream_time < 0 { tools.instance.runtime.clock.wall().get() } else { stream_time };
-        for OwnStore { spec, view, committing, delivery, .. } in &mut self.stores {
-            *committing = view.take_changes();
-            let Some(changelog) = &spec.changelog else { continue };
-            let at = TopicPartition { topic: changelog.topic.clone(), partition: self.id.partition };
-            let (mut records, mut bytes) = (Vec::new(), 0);
-            for (key, value) in committing.table.shared_entries() {
-                let Some(record) = spec.to_changelog(&key, value.as_ref()) else { continue };
-                let timestamp = Timestamp(record.timestamp.filter(|time| *time >= 0).unwrap_or(time));
-                let payload = Payload {
-                    timestamp,
-                    key: Some(record.key),
-                    value: record.value,
-                    headers: record.headers,
-                };
-                let size = payload.size_max();
-                if size > max {
-                    let message = format!(
-                        "an entry of store {} in task {} has {size} bytes, but max.request.size is {max}",
-                        spec.name, self.id
-                    );
-                    return Err(StreamsError::Record(message).into());
-                }
-                records.push(payload);
-                bytes += size + size_of::<Payload>();
-                if bytes >= tools.outbox.limit() {
-                    (*delivery, bytes) = (unit.send(&at, take(&mut records)).await?, 0);
-                }
+        let Some(OwnStore { spec, view, committing, delivery, .. }) = self.stores.get_mut(index) else {
+            return Ok(());
+        };
+        *committing = view.take_changes();
+        let Some(changelog) = &spec.changelog else { return Ok(()) };
+        let at = TopicPartition { topic: changelog.topic.clone(), partition: self.id.partition };
+        let (mut records, mut bytes) = (Vec::new(), 0);
+        for (key, value) in committing.table.shared_entries() {
+            let Some(record) = spec.to_changelog(&key, value.as_ref()) else { continue };
+            let timestamp = Timestamp(record.timestamp.filter(|time| *time >= 0).unwrap_or(time));
+            let payload =
+                Payload { timestamp, key: Some(record.key), value: record.value, headers: record.headers };
+            let size = payload.size_max();
+            if size > max {
+                let message = format!(
+                    "an entry of store {} in task {} has {size} bytes, but max.request.size is {max}",
+                    spec.name, self.id
+                );
+                return Err(StreamsError::Record(message).into());
             }
-            *delivery = unit.send(&at, records).await?.or(delivery.take());
+            records.push(payload);
+            bytes += size + size_of::<Payload>();
+            if bytes >= tools.outbox.limit() {
+                (*delivery, bytes) = (unit.send(&at, take(&mut records)).await?, 0);
+            }
         }
+        *delivery = unit.send(&at, records).await?.or(delivery.take());
         Ok(())
     }
 
-    /// The second step, when all records are acknowledged: adds the offsets to commit.
+    /// The third step, when all records are acknowledged: adds the offsets to commit.
     pub(super) async fn add_offsets(&mut self, offsets: &mut CommittedOffsets) -> Result<(), Setback> {
         let mut progress = self.task.progress();
         let plain = progress.encode();
@@ -322,6 +317,14 @@ impl ActiveTask {
         Ok(())
     }
 
+    /// Before its first commit: each input, with the committed offset that the group must still have.
+    pub(super) fn assumed_offsets(&self) -> impl Iterator<Item = (TopicPartition, Option<Offset>)> {
+        self.readers.iter().filter_map(|reader| {
+            let committed = self.started_from.as_ref()?.get(&reader.at);
+            Some((reader.at.clone(), committed.map(|committed| committed.offset)))
+        })
+    }
+
     /// The last step, after the commit has succeeded.
     pub(super) fn committed(&mut self, instance: &Instance) {
         for store in &mut self.stores {
@@ -336,7 +339,7 @@ impl ActiveTask {
         instance
             .purgeable
             .with_now(|all| all.extend(repartitioned.map(|reader| (reader.at.clone(), reader.position()))));
-        self.is_dirty = false;
+        (self.is_dirty, self.started_from) = (false, None);
     }
 }
 

@@ -17,8 +17,8 @@ pub(super) struct Reader {
     feed: Feed,
     batches: VecDeque<Batch>,
     records: Option<Records>,
-    /// The next record, and the size of its key and value.
-    head: Option<(Input, usize)>,
+    /// The next record.
+    head: Option<Input>,
     /// Everything before this offset was processed.
     position: Offset,
     /// The offset after `batches`.
@@ -56,8 +56,7 @@ impl Reader {
         if self.head.is_none()
             && let Some(record) = self.next_record(codecs)?
         {
-            let bytes = [&record.key, &record.value].into_iter().flatten().map(|bytes| bytes.len()).sum();
-            (self.head, self.drained_since) = (Some((task.parse(self.source, record), bytes)), None);
+            (self.head, self.drained_since) = (Some(task.parse(self.source, record)), None);
         }
         Ok(())
     }
@@ -82,16 +81,16 @@ impl Reader {
     /// Comes after `fill`.
     pub(super) fn head(&mut self, now: Instant) -> Head {
         match &self.head {
-            Some((input, _)) => Head::Record(input.timestamp()),
+            Some(input) => Head::Record(input.timestamp()),
             None if self.lag() == Some(0) => Head::Drained(*self.drained_since.get_or_insert(now)),
             None => Head::Unfetched,
         }
     }
 
-    /// Takes the next record and its size. It counts as processed.
-    pub(super) fn take(&mut self) -> Option<(Input, usize)> {
+    /// Takes the next record. It counts as processed.
+    pub(super) fn take(&mut self) -> Option<Input> {
         let head = self.head.take()?;
-        self.position = Offset(head.0.offset()).next();
+        self.position = Offset(head.offset()).next();
         Some(head)
     }
 }

@@ -25,7 +25,7 @@ use crate::instance::{Instance, Job};
 use crate::membership::Membership;
 use crate::metrics::ThreadReport;
 use crate::restore::{Prepared, prepare, stand_by};
-use crate::{Role, TaskMetrics, topics};
+use crate::{Role, StreamsError, TaskMetrics, topics};
 use active::{ActiveTask, Tools};
 use outbox::Outbox;
 use writer::{Unit, Writer};
@@ -62,6 +62,11 @@ pub(crate) async fn run(instance: Arc<Instance>, number: usize) {
     while !control.orders().is_stopping {
         thread.reassign();
         if let Err(setback) = thread.cycle(&mut writer).await {
+            let is_last = control.orders().is_stopping && thread.running.values().any(|task| task.is_dirty);
+            let setback = match setback {
+                Setback::Retry(reason) if is_last => StreamsError::LastCommit(reason).into(),
+                setback => setback,
+            };
             thread.report.aborts += 1;
             thread.drop_active_tasks();
             if instance
@@ -107,7 +112,7 @@ impl Thread {
         member.rebalance_timeout = config.max_poll_interval;
         Thread {
             number,
-            membership: Membership::join(instance, member, &wake),
+            membership: Membership::join(instance, &client, member, &wake),
             tools: Tools {
                 instance: instance.clone(),
                 fetcher: Fetcher::start(&client, instance.budget.inputs),
@@ -143,8 +148,12 @@ impl Thread {
             if !self.running.contains_key(&id) && !self.starting.contains_key(&id) {
                 let (sender, receiver) = oneshot::channel();
                 let (owner, task, wake) = (instance.clone(), id.clone(), self.tools.wake.clone());
+                let client = self.client.clone();
                 let job = instance.job("streams-restore", async move {
-                    if prepare(&owner, &task).await.is_some_and(|prepared| sender.send(prepared).is_ok()) {
+                    if prepare(&owner, &client, &task)
+                        .await
+                        .is_some_and(|prepared| sender.send(prepared).is_ok())
+                    {
                         wake.notify_one();
                     }
                 });
@@ -179,7 +188,7 @@ impl Thread {
     }
 
     fn share_cache(&mut self) {
-        let stateful = self.running.values().filter(|task| task.has_stores()).count();
+        let stateful = self.running.values().filter(|task| task.store_count() > 0).count();
         let bytes = self.tools.instance.budget.caches / stateful.max(1);
         self.running.values_mut().for_each(|task| task.set_cache_limit(bytes));
     }
@@ -242,7 +251,7 @@ impl Thread {
             let task = &mut tasks[self.next_task];
             let before = task.uncommitted_bytes();
             self.membership.set_busy(Some(instance.runtime.clock.now()));
-            more_at = task.work(&mut self.tools, unit).await?.into_iter().chain(more_at).min();
+            more_at = task.work(&mut self.tools, unit, room).await?.into_iter().chain(more_at).min();
             self.membership.set_busy(None);
             room = room.saturating_sub(task.uncommitted_bytes().saturating_sub(before));
             let now = instance.runtime.clock.now();
@@ -286,15 +295,25 @@ impl Thread {
         };
         member()?;
         for task in &mut dirty {
-            task.send_changes(&mut self.tools, &mut unit).await?;
+            self.membership.set_busy(Some(instance.runtime.clock.now()));
+            task.flush(&mut self.tools, &mut unit).await?;
+            self.membership.set_busy(None);
         }
         self.tools.outbox.send(&mut unit).await?;
+        // a store forgets what it has passed on, so that comes first: the output, then the stores further down
+        for index in (0..dirty.iter().map(|task| task.store_count()).max().unwrap_or(0)).rev() {
+            unit.barrier().await?;
+            for task in &mut dirty {
+                task.send_changes(index, &mut self.tools, &mut unit).await?;
+            }
+        }
         unit.flush().await?;
         let mut offsets = CommittedOffsets::new();
         for task in &mut dirty {
             task.add_offsets(&mut offsets).await?;
         }
-        unit.commit(&self.client, &member()?, &offsets).await?;
+        let assumed: Vec<_> = dirty.iter().flat_map(|task| task.assumed_offsets()).collect();
+        unit.commit(&self.client, &member()?, &offsets, &assumed).await?;
         dirty.iter_mut().for_each(|task| task.committed(&instance));
         self.report.commits += 1;
         self.last_commit = instance.runtime.clock.now();

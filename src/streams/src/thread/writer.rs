@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use milena_client::{
-    Client, CommittedOffsets, Delivery, GroupMetadata, Payload, Producer, ProducerConfig, TopicPartition,
-    Transaction, TransactionConfig, TransactionalProducer,
+    Client, CommittedOffsets, Delivery, GroupMetadata, Offset, Payload, Producer, ProducerConfig,
+    TopicPartition, Transaction, TransactionConfig, TransactionalProducer,
 };
 
 use crate::error::Setback;
@@ -86,20 +86,47 @@ impl Unit<'_> {
         Ok(())
     }
 
-    /// The group refuses the offsets, and with them the transaction, if the tasks have gone to another member.
+    /// Makes sure that a crash cannot keep later records and lose earlier ones.
+    pub(super) async fn barrier(&mut self) -> Result<(), Setback> {
+        match self {
+            Unit::Transaction(_) => Ok(()),
+            Unit::Plain(_) => self.flush().await,
+        }
+    }
+
+    /// The group refuses the offsets, and with them the transaction, if the tasks have gone to another member. A
+    /// transaction also fails unless the committed offsets are as `assumed`.
     pub(super) async fn commit(
         self,
         client: &Client,
         member: &GroupMetadata,
         offsets: &CommittedOffsets,
+        assumed: &[(TopicPartition, Option<Offset>)],
     ) -> Result<(), Setback> {
         match self {
             Unit::Transaction(mut transaction) => {
                 transaction.send_offsets(member, offsets).await?;
+                if !assumed.is_empty() {
+                    check_start(client, &member.group, assumed).await?;
+                }
                 transaction.commit().await?;
             }
             Unit::Plain(_) => client.commit_as_member(member, offsets).await?,
         }
         Ok(())
+    }
+}
+
+/// A coordinator that was replaced without knowing it answers with old offsets, but cannot store any. So the offsets
+/// from which tasks have started are checked with the coordinator that has just stored their first ones.
+async fn check_start(
+    client: &Client,
+    group: &str,
+    assumed: &[(TopicPartition, Option<Offset>)],
+) -> Result<(), Setback> {
+    let committed = client.committed_offsets(&[group]).await?.remove(group).transpose()?.unwrap_or_default();
+    match assumed.iter().find(|(at, offset)| committed.get(at).map(|committed| committed.offset) != *offset) {
+        Some((at, _)) => Err(Setback::Retry(format!("the task of {at} has started from an outdated offset"))),
+        None => Ok(()),
     }
 }
