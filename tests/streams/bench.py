@@ -70,7 +70,7 @@ def count(milena, programs, arguments):
 
 def restore(milena, programs, arguments):
     milena.create(PARTITIONS, "blobs")
-    milena("topic", "create", "restore-blobs-changelog", "--partitions", PARTITIONS, "--config", "cleanup.policy=compact")
+    milena("topic", "create", "restore-blobs-changelog", "--partitions", PARTITIONS, "--set", "cleanup.policy=compact")
     subprocess.run([*programs["milena-streams"], "blobs", "restore-blobs-changelog", str(arguments.blobs), "1000"], check=True)
     rows = {}
     for name, program in programs.items():

@@ -53,6 +53,14 @@ def word_count(milena):
             milena("produce", "lines", lines=["To be or", "not to be"])
             expected = {word: str(count * factor) for word, count in {"to": 2, "be": 2, "or": 1, "not": 1}.items()}
             until(expected, lambda: dict(read(milena, "word-counts")))
+    # the counts so far stay in the output, and are followed by the same again
+    milena("streams", "reset", "word-count")
+    assert "word-count-counts-changelog" in "".join(milena("topic", "list"))
+    milena("streams", "reset", "word-count", "--execute")
+    before = len(read(milena, "word-counts"))
+    with application("word_count", milena):
+        until(True, lambda: len(read(milena, "word-counts")) >= before + len(expected))
+        until(expected, lambda: dict(read(milena, "word-counts")))
 
 
 def login_alerts(milena):

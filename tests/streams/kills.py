@@ -55,7 +55,7 @@ class Instance:
             self.frozen_until = None
         if self.process.poll() is not None:
             with open(self.log, encoding="utf-8") as log:
-                sys.exit("an instance has stopped:\n" + "".join(log.readlines()[-20:]))
+                sys.exit(f"an instance has stopped with status {self.process.returncode}:\n" + "".join(log.readlines()[-20:]))
 
 
 def main():
