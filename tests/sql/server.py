@@ -15,7 +15,8 @@ import tempfile
 
 from support import Companion, broker, expect, install, until
 
-install("sql-clients", "confluent-kafka==2.*", "fastavro==1.*", "protobuf==6.*", "ksql-python-ng==0.29.*")
+install("ksql-client", "ksql-python-ng==0.29.*", "httpx<0.28")
+os.environ["NO_PROXY"] = "127.0.0.1"
 MILENA = sys.argv[1]
 
 
@@ -99,8 +100,8 @@ def stock_client(server):
     client.ksql("CREATE STREAM pets (name STRING, legs INT) WITH (kafka_topic='pets', value_format='JSON', partitions=1)")
     client.ksql("INSERT INTO pets VALUES ('cat', 4)")
     expect("its list of streams", "PETS" in [it["name"] for it in client.ksql("SHOW STREAMS")[0]["streams"]], True)
-    rows = client.query("SELECT * FROM pets EMIT CHANGES LIMIT 1", stream_properties={"auto.offset.reset": "earliest"}, return_objects=True)
-    expect("its rows", next(rows), {"NAME": "cat", "LEGS": 4})
+    rows = client.query("SELECT * FROM pets EMIT CHANGES LIMIT 1", stream_properties={"auto.offset.reset": "earliest"})
+    expect("its rows", json.loads("".join(rows))[1], {"row": {"columns": ["cat", 4]}})
 
 
 def takeover(brokers, first, registry):

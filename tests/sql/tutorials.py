@@ -25,7 +25,7 @@ import time
 
 from support import PATIENCE_SECONDS, Companion, broker, install
 
-install("sql-clients", "confluent-kafka==2.*", "fastavro==1.*", "protobuf==6.*", "ksql-python-ng==0.29.*")
+install("sql-tutorials", "confluent-kafka==2.*", "fastavro==1.*", "protobuf==6.*")
 
 import fastavro  # noqa: E402
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer, TopicPartition  # noqa: E402
@@ -107,8 +107,7 @@ def until_idle(server, admin, reader):
         topics, ends, is_behind = admin.list_topics().topics, [], False
         for query in queries:
             group = query["consumerGroupId"]
-            names = re.findall(r"topics: \[([^\]]*)\]", query["topology"])
-            names = [name if name in topics else f"{group}-{name}" for name in names]
+            names = re.findall(r"Source: \S+ \(topic: (\S+)\)", query["topology"])
             wanted = [TopicPartition(name, number) for name in names if name in topics for number in topics[name].partitions]
             is_behind |= any(name not in topics for name in names)
             for at in admin.list_consumer_group_offsets([ConsumerGroupTopicPartitions(group, wanted)])[group].result().topic_partitions:
@@ -128,7 +127,9 @@ def compare(registry, source, reader, admin, expected):
     count = sum(reader.get_watermark_offsets(at)[1] for at in partitions)
     reader.assign(partitions)
     while len(records) < count:
-        records.append(reader.poll(PATIENCE_SECONDS) or sys.exit(f"FAILED: cannot read {topic}"))
+        records.append(reader.poll(PATIENCE_SECONDS))
+        if records[-1] is None:
+            return f"cannot read {topic}"
     if count != len(expected):
         return f"{topic} has {count} records, not {len(expected)}"
     keys, values = Part(registry, source, True), Part(registry, source, False)

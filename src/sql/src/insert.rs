@@ -48,7 +48,7 @@ pub fn from_json(source: &Source, json: &[u8]) -> Result<Vec<(usize, Value)>> {
     let parsed = parser.object(|parser, name| {
         let name = String::from_utf8_lossy(name);
         let found = slot_type(source, name.trim_matches(['`', '"']))
-            .or_else(|| slot_type(source, &name.to_uppercase()));
+            .or_else(|| slot_type(source, &name.to_ascii_uppercase()));
         let (slot, ty) = found.ok_or_else(|| format!("the column {name} does not exist"))?;
         values.push((slot, parser.value(ty).map_err(|why| format!("{name}: {why}"))?));
         Ok(())

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use milena_client::NewTopic;
 use milena_schema::{Schema, SchemaId};
 use milena_sql_core::ast::{ColumnDefinition, ColumnRole, CreateSource, Name, SourceKind, Statement};
-use milena_sql_core::{Parsed, SqlType};
+use milena_sql_core::{Field, Parsed, SqlType};
 use milena_streams::Topology;
 
 use crate::catalogue::{Applied, Catalogue, Command, Persistent, Source, define};
@@ -84,6 +84,25 @@ async fn with_columns(
     Ok(create)
 }
 
+/// A column that the chosen schema lacks would be lost, and one of another type would make every record fail.
+fn check_fields(part: &Part, (id, schema): &(i32, Schema)) -> Result<()> {
+    let Ok(SqlType::Struct(fields)) = infer(schema, part.encoding.schema_name.as_deref(), true) else {
+        return Ok(());
+    };
+    let SqlType::Struct(columns) = part.ty() else {
+        refuse!("The schema {id} is a record, but the {} is not.", part.name())
+    };
+    let is_in_schema = |column: &&Field| {
+        fields.iter().any(|it| {
+            it.name.eq_ignore_ascii_case(&column.name) && it.ty.base_name() == column.ty.base_name()
+        })
+    };
+    match columns.iter().find(|column| !is_in_schema(column)) {
+        Some(Field { name, ty }) => refuse!("The schema {id} has no field {name} of the type {ty}."),
+        None => Ok(()),
+    }
+}
+
 /// Writes with the registered schema if that has the same columns. Otherwise it registers one for them.
 async fn writer(services: &dyn Services, source: &Source, part: &Part) -> Result<Writer> {
     let Some(own) = part.schema(&source.name)?.filter(|_| part.encoding.format.in_registry().is_some())
@@ -95,6 +114,9 @@ async fn writer(services: &dyn Services, source: &Source, part: &Part) -> Result
         part.encoding.schema_id.is_some() || ty.is_ok_and(|ty| ty == part.ty())
     };
     match registered(services, source, part).await?.filter(fits) {
+        Some(found) if part.encoding.schema_id.is_some() => {
+            check_fields(part, &found).and_then(|()| Writer::new(part, Some(found)))
+        }
         Some(found) => Writer::new(part, Some(found)),
         None => Writer::new(part, Some((services.register(&subject(source, part), &own).await?, own))),
     }

@@ -9,13 +9,14 @@ use milena_sql_core::{SqlError, parse_duration};
 
 use super::source::{KeyWindow, Source, SourceColumn, TimestampColumn, TopicOptions};
 use crate::error::{Error, Result, refuse};
-use crate::format::{Encoding, Format};
+use crate::format::{Encoding, Format, Nullable};
 use crate::plan::Plan;
 use crate::settings::{DEFAULT_KEY_FORMAT, DEFAULT_VALUE_FORMAT, Properties};
 
 pub const KEYS: &str = "KAFKA_TOPIC FORMAT KEY_FORMAT VALUE_FORMAT PARTITIONS REPLICAS RETENTION_MS CLEANUP_POLICY \
     TIMESTAMP TIMESTAMP_FORMAT WINDOW_TYPE WINDOW_SIZE WRAP_SINGLE_VALUE KEY_DELIMITER VALUE_DELIMITER KEY_SCHEMA_ID \
-    VALUE_SCHEMA_ID KEY_SCHEMA_FULL_NAME VALUE_SCHEMA_FULL_NAME VALUE_AVRO_SCHEMA_FULL_NAME";
+    VALUE_SCHEMA_ID KEY_SCHEMA_FULL_NAME VALUE_SCHEMA_FULL_NAME VALUE_AVRO_SCHEMA_FULL_NAME \
+    KEY_PROTOBUF_NULLABLE_REPRESENTATION VALUE_PROTOBUF_NULLABLE_REPRESENTATION";
 const PARTITIONS_MAX: i32 = 100_000;
 
 /// A `WITH` clause whose keys are known.
@@ -72,6 +73,14 @@ impl<'a> With<'a> {
         encoding.delimiter = delimiter.unwrap_or(encoding.delimiter);
         encoding.schema_name =
             self.text(&key("SCHEMA_FULL_NAME")).or(self.text(&key("AVRO_SCHEMA_FULL_NAME")));
+        let nullable = self.get(&key("PROTOBUF_NULLABLE_REPRESENTATION"), "OPTIONAL or WRAPPER", |text| {
+            match text.to_uppercase().as_str() {
+                "OPTIONAL" => Some(Nullable::Optional),
+                "WRAPPER" => Some(Nullable::Wrapper),
+                _ => None,
+            }
+        })?;
+        encoding.nullable = nullable.or(encoding.nullable);
         encoding.schema_id = self.number(&key("SCHEMA_ID"), 0)?;
         let wraps =
             self.get("WRAP_SINGLE_VALUE", "true or false", |text| text.to_lowercase().parse().ok())?;
@@ -156,6 +165,9 @@ pub fn column(kind: SourceKind, it: &ColumnDefinition) -> Result<SourceColumn> {
 /// The source of `CREATE STREAM` or `CREATE TABLE`. Its columns are not checked, since the registry may add some.
 pub fn declared(create: &CreateSource, text: &str, properties: &Properties) -> Result<Source> {
     let with = With::new(&create.properties, KEYS)?;
+    if create.or_replace && create.read_only {
+        refuse!(create.name.at; "CREATE OR REPLACE is not supported for a SOURCE stream or table.");
+    }
     let Some(topic) = with.text("KAFKA_TOPIC") else {
         refuse!(create.name.at; "Missing required property KAFKA_TOPIC in the WITH clause.");
     };

@@ -258,8 +258,10 @@ impl Catalogue {
             Vec::from_iter(columns.iter().map(|it| format!("`{}` {}{}", it.name, it.ty, key(it)))).join(", ")
         });
         let fits = |(from, to): (&SourceColumn, &SourceColumn)| {
+            let is_decimal =
+                matches!((&from.ty, &to.ty), (SqlType::Int | SqlType::BigInt, SqlType::Decimal { .. }));
             (&from.name, &from.role) == (&to.name, &to.role)
-                && common_type(&from.ty, &to.ty).as_ref() == Some(&to.ty)
+                && (is_decimal || common_type(&from.ty, &to.ty).as_ref() == Some(&to.ty))
         };
         if given.len() != wanted.len() || !given.iter().zip(&wanted).all(fits) || plan.window != sink.window {
             refuse!(target.at; "Incompatible schema between results and sink. Result schema is {}. Sink schema is {}.",

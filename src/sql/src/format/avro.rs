@@ -7,7 +7,7 @@ use milena_sql_core::{Rounding, SqlType, Value};
 use serde_json::{Value as Json, json};
 
 use super::inference::{Inference, decimal};
-use super::json_read::Parsed;
+use super::json_read::{Parsed, Parser};
 
 /// The schema that ksqlDB gives a type. `name` is the full name of the outermost record.
 pub fn schema_of(ty: &SqlType, name: &str) -> Json {
@@ -149,6 +149,12 @@ impl Avro {
         Ok(())
     }
 
+    fn put_default(&self, field: &Json, out: &mut Vec<u8>) -> Parsed<()> {
+        let ty = self.infer(&field["type"], &mut Inference::new(true), 0).unwrap_or(SqlType::Null);
+        let default = Parser::new(field["default"].to_string().as_bytes(), true).value(&ty)?;
+        self.put(&field["type"], &default, &ty, out)
+    }
+
     fn put(&self, schema: &Json, value: &Value, ty: &SqlType, out: &mut Vec<u8>) -> Parsed<()> {
         let schema = self.resolve(schema);
         if let Some(branches) = schema.as_array() {
@@ -187,8 +193,11 @@ impl Avro {
                     let at = same_place
                         .or_else(|| fields.iter().position(|it| it.name.eq_ignore_ascii_case(name)));
                     let found = at.and_then(|at| Some((values.get(at)?, &fields[at].ty)));
-                    let (value, ty) = found.unwrap_or((&Value::Null, &SqlType::Null));
-                    self.put(&field["type"], value, ty, out).map_err(|why| format!("{name}: {why}").into())
+                    let written = match found {
+                        Some((value, ty)) => self.put(&field["type"], value, ty, out),
+                        None => self.put_default(field, out),
+                    };
+                    written.map_err(|why| format!("{name}: {why}").into())
                 })
             }
             _ => put_simple(schema, value, out)

@@ -33,7 +33,7 @@ impl Inference {
     }
 
     pub fn name(&self, name: &str) -> String {
-        if self.keeps_case { name.to_owned() } else { name.to_uppercase() }
+        if self.keeps_case { name.to_owned() } else { name.to_ascii_uppercase() }
     }
 }
 

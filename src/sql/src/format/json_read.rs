@@ -205,6 +205,7 @@ impl<'a> Parser<'a> {
 
     pub fn value(&mut self, ty: &SqlType) -> Parsed<Value> {
         match (self.peek(), ty) {
+            (b'"', SqlType::Boolean) => Err(mismatch("a string", ty)),
             (b'"', _) => {
                 let bytes = self.string()?;
                 let text = str::from_utf8(&bytes).or_else(|_| self.expected("UTF-8"))?;

@@ -54,6 +54,17 @@ pub fn write(value: &Value, ty: &SqlType, times: Times, out: &mut String) {
         Value::Double(number) if number.is_finite() => out.push_str(&format_double(*number)),
         Value::Date(number) | Value::Time(number) if times == Times::Numbers => _ = write!(out, "{number}"),
         Value::Timestamp(number) if times == Times::Numbers => _ = write!(out, "{number}"),
+        // the text of a cast has no milliseconds
+        Value::Time(ms) if ms % 1000 != 0 => {
+            _ = write!(
+                out,
+                "\"{:02}:{:02}:{:02}.{:03}\"",
+                ms / 3_600_000,
+                ms / 60_000 % 60,
+                ms / 1000 % 60,
+                ms % 1000
+            );
+        }
         Value::Double(_) | Value::Date(_) | Value::Time(_) | Value::Timestamp(_) => {
             quote(&value.to_string(), out)
         }

@@ -84,6 +84,13 @@ impl Format {
     }
 }
 
+/// How Protobuf tells NULL from the default of a type, which otherwise stands for both.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Nullable {
+    Optional,
+    Wrapper,
+}
+
 /// The format of the key or the value of a source, with its options.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Encoding {
@@ -93,11 +100,12 @@ pub struct Encoding {
     pub delimiter: char,
     pub schema_name: Option<String>,
     pub schema_id: Option<i32>,
+    pub nullable: Option<Nullable>,
 }
 
 impl Encoding {
     pub fn new(format: Format) -> Encoding {
-        Encoding { format, wraps: None, delimiter: ',', schema_name: None, schema_id: None }
+        Encoding { format, wraps: None, delimiter: ',', schema_name: None, schema_id: None, nullable: None }
     }
 }
 
@@ -173,9 +181,10 @@ impl Part {
                 let default = format!("io.confluent.ksql.avro_schemas.{record}");
                 (Avro, avro::schema_of(&self.ty(), name.unwrap_or(&default)).to_string())
             }
-            Format::Protobuf | Format::ProtobufNoSr => {
-                (Protobuf, protobuf::schema_of(&self.fields, name).map_err(|why| unfit(&why))?)
-            }
+            Format::Protobuf | Format::ProtobufNoSr => (
+                Protobuf,
+                protobuf::schema_of(&self.fields, name, self.encoding.nullable).map_err(|why| unfit(&why))?,
+            ),
             _ => return Ok(None),
         };
         Schema::parse(format, &text, &[]).map(Some).map_err(|error| unfit(&error))

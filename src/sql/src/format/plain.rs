@@ -34,11 +34,20 @@ pub fn join(values: &[Value], delimiter: char) -> String {
         Value::Timestamp(number) => number.to_string(),
         _ => value.to_string(),
     };
-    let quoted = |text: String| match text.contains([delimiter, '"', '\n', '\r']) || text.trim() != text {
-        true => format!("\"{}\"", text.replace('"', "\"\"")),
-        false => text,
+    // the rules of Commons CSV, since keys must have the bytes that ksqlDB gives them
+    let quoted = |(index, value): (usize, &Value)| {
+        let text = field(value);
+        let is_odd = |first: char| first <= '#' || (index == 0 && !first.is_ascii_alphanumeric());
+        let has_odd_start = text.chars().next().map_or(index == 0 && !value.is_null(), is_odd);
+        match has_odd_start
+            || text.contains([delimiter, '"', '\n', '\r'])
+            || text.ends_with(|last| last <= ' ')
+        {
+            true => format!("\"{}\"", text.replace('"', "\"\"")),
+            false => text,
+        }
     };
-    Vec::from_iter(values.iter().map(field).map(quoted)).join(&delimiter.to_string())
+    Vec::from_iter(values.iter().enumerate().map(quoted)).join(&delimiter.to_string())
 }
 
 pub fn is_kafka_type(ty: &SqlType) -> bool {

@@ -5,8 +5,9 @@ use std::fmt::Write;
 
 use milena_sql_core::{Field, SqlType, Value};
 use prost_reflect::prost::encoding::{WireType, encode_key, encode_varint};
-use prost_reflect::{FieldDescriptor, Kind, MapKey, MessageDescriptor};
+use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
 
+use super::Nullable;
 use super::inference::{Inference, decimal};
 use super::json_read::Parsed;
 
@@ -14,11 +15,12 @@ use super::json_read::Parsed;
 struct File {
     imports: BTreeSet<&'static str>,
     messages: usize,
+    nullable: Option<Nullable>,
 }
 
 /// The schema that ksqlDB gives these columns. `name` is the full name of the message.
-pub fn schema_of(fields: &[Field], name: Option<&str>) -> Parsed<String> {
-    let mut file = File { imports: BTreeSet::new(), messages: 1 };
+pub fn schema_of(fields: &[Field], name: Option<&str>, nullable: Option<Nullable>) -> Parsed<String> {
+    let mut file = File { imports: BTreeSet::new(), messages: 1, nullable };
     let name = name.unwrap_or("ConnectDefault1");
     let (package, name) = name.rsplit_once('.').unwrap_or(("", name));
     let message = file.message(name, fields)?;
@@ -37,6 +39,7 @@ impl File {
             let (label, element) = match ty {
                 SqlType::Array(element) => ("repeated ", &**element),
                 SqlType::Map(..) => ("repeated ", ty),
+                _ if self.nullable == Some(Nullable::Optional) => ("optional ", ty),
                 _ => ("", ty),
             };
             if element != ty && matches!(element, SqlType::Array(_) | SqlType::Map(..)) {
@@ -70,6 +73,10 @@ impl File {
             SqlType::Map(key, value) => return self.nest("Entry", &entry(key, value), nested),
             _ => ("string", None),
         };
+        if import.is_none() && self.nullable == Some(Nullable::Wrapper) {
+            self.imports.insert("google/protobuf/wrappers");
+            return Ok(format!("google.protobuf.{}{}Value", name[..1].to_uppercase(), &name[1..]));
+        }
         self.imports.extend(import);
         Ok(name.to_owned())
     }
@@ -139,7 +146,10 @@ fn parameter(field: &FieldDescriptor, name: &str) -> Option<u64> {
     let options = field.options();
     let (_, meta) = options.extensions().find(|(it, _)| it.full_name() == "confluent.field_meta")?;
     let parameters = meta.as_message()?.get_field_by_name("params")?;
-    parameters.as_map()?.get(&MapKey::String(name.to_owned()))?.as_str()?.parse().ok()
+    let mut entries = parameters.as_list()?.iter().filter_map(|entry| entry.as_message());
+    let entry =
+        entries.find(|entry| entry.get_field_by_name("key").is_some_and(|key| key.as_str() == Some(name)))?;
+    entry.get_field_by_name("value")?.as_str()?.parse().ok()
 }
 
 /// Writes the fields of `message` that have a value. The bytes of equal values are equal.

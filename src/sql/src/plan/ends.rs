@@ -116,7 +116,8 @@ impl Finish {
                 columns.push((at, Some(column.ty.clone()).filter(|ty| ty != plan.select[at].expr.ty())));
             }
             let is_same = plan.codec.is_same(&KeyCodec::Topic(sink.key_part()));
-            keeps_key = is_same && plan.partition_by.is_none() && !plan.keys.is_empty();
+            keeps_key =
+                is_same && plan.codec.is_canonical() && plan.partition_by.is_none() && !plan.keys.is_empty();
         }
         let (keys, known) = (plan.codec.reader()?, KnownSchemas::new());
         Ok(Finish {
@@ -144,8 +145,13 @@ impl Finish {
         if let Some(exprs) = &plan.partition_by {
             let mut blank = vec![Value::Null; plan.width + plan.table_functions.len()];
             let slots = plan.inputs[0].source.slots(ColumnRole::Key);
-            slots.into_iter().zip(keys).for_each(|(slot, value)| blank[slot] = value);
-            keys = exprs.iter().map(|expr| expr.eval(&blank, &env).unwrap_or_default()).collect();
+            slots.iter().zip(keys).for_each(|(slot, value)| blank[*slot] = value);
+            let is_known = exprs.iter().flat_map(BoundExpr::columns).all(|slot| slots.contains(slot));
+            keys = exprs
+                .iter()
+                .filter(|_| is_known)
+                .map(|expr| expr.eval(&blank, &env).unwrap_or_default())
+                .collect();
         }
         for (value, column) in selected.iter_mut().zip(&plan.select) {
             let bound = ["WINDOWSTART", "WINDOWEND"].iter().position(|name| *name == column.name);
@@ -178,6 +184,13 @@ impl Finish {
         let (key_columns, value_columns) = columns.split_at(writer.key_width);
         let key = match (self.keeps_key, self.plan.window.zip(bounds)) {
             (true, _) => record.key.clone(),
+            _ if record.key.is_none() && self.plan.partition_by.is_none() => None,
+            _ if record.value.is_none()
+                && self.plan.partition_by.is_some()
+                && key_columns.iter().all(Value::is_null) =>
+            {
+                None
+            }
             (false, None) => writer.key.write(key_columns)?,
             (false, Some((window, bounds))) => {
                 writer.key.write(key_columns)?.map(|key| window.join(&key, bounds).into())

@@ -54,7 +54,7 @@ pub fn join(query: &Query, sources: Vec<Arc<Source>>) -> Result<(Plan, Scope)> {
     };
     if !query.joins.is_empty()
         && source.kind == SourceKind::Table
-        && plan.codec.uses_registry()
+        && !plan.codec.is_joinable()
         && source.window.is_none()
     {
         let scope = Scope::new(columns.clone());
@@ -140,7 +140,9 @@ fn add(
     check(plan, join, &right, [left_is_key, right_is_key])?;
     let (own, is_foreign) =
         (KeyCodec::Topic(source.key_part()), plan.kind == SourceKind::Table && !left_is_key);
-    let is_usable = |codec: &KeyCodec, is_key| (is_key && !codec.uses_registry()).then(|| codec.clone());
+    let is_usable = |codec: &KeyCodec, is_key| {
+        (is_key && (codec.is_joinable() || plan.window.is_some())).then(|| codec.clone())
+    };
     let codec = match (is_usable(&plan.codec, left_is_key), is_usable(&own, right_is_key)) {
         (Some(left), _) if plan.kind == source.kind => left,
         (left, right) => right.or(left).unwrap_or(KeyCodec::Internal),
@@ -164,8 +166,9 @@ fn add(
     if !is_foreign {
         let mut keys = if left_is_key { plan.keys.concat() } else { vec![left_expr.clone()] };
         keys.push(right_expr.clone());
-        keys.retain(|key| matches!(key.kind, ExprKind::Column { .. }));
-        if keys.is_empty() || join.kind == JoinKind::Full {
+        let is_column = |key: &Expr| matches!(key.kind, ExprKind::Column { .. });
+        keys.sort_by_key(|key| !is_column(key));
+        if !is_column(&keys[0]) || join.kind == JoinKind::Full {
             // the key of an earlier join can no longer be named
             columns.iter_mut().filter(|it| it.qualifier.is_none()).for_each(|it| it.name.push('\0'));
             columns.push(Column::new(key_name, left.ty().clone()));

@@ -1,11 +1,11 @@
 //! The keys of records inside a query. They stay bytes, so that they keep their partitions.
 
 use bytes::Bytes;
-use milena_sql_core::Value;
+use milena_sql_core::{SqlType, Value};
 
 use super::Row;
 use crate::error::Result;
-use crate::format::{KnownSchemas, Part, Reader, Unread, Writer};
+use crate::format::{Format, KnownSchemas, Part, Reader, Unread, Writer};
 
 #[derive(Clone)]
 pub enum KeyCodec {
@@ -27,6 +27,18 @@ impl KeyCodec {
     /// Equal keys then have different bytes if their schema ids differ.
     pub fn uses_registry(&self) -> bool {
         matches!(self, KeyCodec::Topic(part) if part.encoding.format.in_registry().is_some())
+    }
+
+    /// Whether the bytes of two sources can be compared. Schema ids differ, and so do the case and order of JSON fields.
+    pub fn is_joinable(&self) -> bool {
+        let has_fields = |part: &Part| part.ty().contains(&|ty| matches!(ty, SqlType::Struct(_)));
+        !self.uses_registry()
+            && !matches!(self, KeyCodec::Topic(part) if part.encoding.format == Format::Json && has_fields(part))
+    }
+
+    /// Whether a key has only one spelling, whatever has written it.
+    pub fn is_canonical(&self) -> bool {
+        !matches!(self, KeyCodec::Topic(part) if part.encoding.format != Format::Kafka)
     }
 
     /// Whether equal keys have the same bytes in both.

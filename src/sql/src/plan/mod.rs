@@ -16,7 +16,9 @@ use std::sync::Arc;
 
 pub use ends::{Surroundings, Target};
 use keys::KeyCodec;
-use milena_sql_core::ast::{ColumnRole, Emit, Expr, JoinKind, Query, SourceKind, Window, WindowKind, Within};
+use milena_sql_core::ast::{
+    ColumnRole, Emit, Expr, ExprKind, JoinKind, Query, SourceKind, Window, WindowKind, Within,
+};
 use milena_sql_core::{
     Aggregate, BoundExpr, Scope, SqlType, TableFunction, Value, aggregate_calls, table_calls,
 };
@@ -76,6 +78,8 @@ pub struct Grouping {
     pub window: Option<Window>,
     pub having: Option<BoundExpr>,
     is_final: bool,
+    /// An aggregate depends on the order of the rows.
+    pub is_ordered: bool,
     /// The records have this key already.
     keeps_key: bool,
 }
@@ -158,6 +162,7 @@ impl Plan {
     /// `sources` are those of `FROM` and of each `JOIN`.
     pub fn new(query: &Query, sources: Vec<Arc<Source>>, purpose: Purpose) -> Result<Plan> {
         check_clauses(query, purpose)?;
+        let query = &select::unqualify_bounds(query);
         let (mut plan, scope) = join::join(query, sources)?;
         if purpose == Purpose::Scan {
             plan.kind = SourceKind::Stream;
@@ -233,16 +238,20 @@ impl Plan {
         columns.extend(bounds.into_iter().filter(|_| query.window.is_some()));
         let is_key = |(expr, key): (&Expr, &Vec<Expr>)| key.iter().any(|other| scope.same(expr, other));
         let has_key = keys.len() == self.keys.len() && query.group_by.iter().zip(&self.keys).all(is_key);
-        let is_plain =
-            self.kind == SourceKind::Stream && self.window.is_none() && !self.codec.uses_registry();
+        let is_plain = self.kind == SourceKind::Stream && self.window.is_none() && self.codec.is_canonical();
         let (keeps_key, scope) = (has_key && is_plain && !keys.is_empty(), scope.grouped(columns));
         let having = query.having.as_ref().map(|having| scope.bind_condition(having)).transpose()?;
         let (window, is_final) = (query.window, query.emit == Some(Emit::Final));
+        let is_ordered = calls
+            .iter()
+            .any(|it| matches!(&it.kind, ExprKind::Call { name, .. } if name.ends_with("_BY_OFFSET")));
+        // an old row is taken out of its group if it passes the filter
+        self.state.push_str(&list(query.filter.iter().filter(|_| self.kind == SourceKind::Table)));
         let shape = window.map_or(String::new(), |it| format!(" WINDOW {:?}", it.kind));
         let step = format!("AGGREGATE {} GROUP BY {}{shape}", list(calls), list(&query.group_by));
         self.state.push_str(&format!("{step} {is_final}"));
         self.steps.extend([step].into_iter().chain(query.having.iter().map(|it| format!("FILTER {it}"))));
-        self.grouping = Some(Grouping { keys, aggregates, window, having, is_final, keeps_key });
+        self.grouping = Some(Grouping { keys, aggregates, window, having, is_final, is_ordered, keeps_key });
         self.keys = query.group_by.iter().map(|expr| vec![expr.clone()]).collect();
         self.kind = SourceKind::Table;
         if !keeps_key {

@@ -4,9 +4,13 @@ use milena_sql_core::ast::{ColumnRole, Expr, ExprKind, Name, Query, SelectItem};
 use milena_sql_core::{ColumnNames, Position, Scope, SqlError, SqlType, Value};
 
 use super::{Input, Plan, Purpose, Selected};
+use crate::catalogue::PSEUDO_COLUMNS;
 use crate::error::{Result, refuse};
 
 const COLUMNS_MAX: usize = 5000;
+/// For the text of all entries of the select list that other clauses repeat by their name or position.
+const REPEATED_BYTES_MAX: usize = 1 << 20;
+const CONSTANT_BYTES_MAX: usize = 16 << 20;
 
 /// The names and expressions of the select list.
 pub fn expand(query: &Query, plan: &Plan, scope: &Scope, purpose: Purpose) -> Result<Vec<(String, Expr)>> {
@@ -32,13 +36,21 @@ pub fn expand(query: &Query, plan: &Plan, scope: &Scope, purpose: Purpose) -> Re
             }
             SelectItem::All { qualifier: None, at } => {
                 // keys that are no column of a source
-                let is_computed =
-                    |it: &&Expr| !matches!(it.kind, ExprKind::Column { .. } | ExprKind::Literal(Value::Null));
-                for expr in query.partition_by.iter().filter(is_computed) {
-                    items.push((names.name_for(expr), expr.clone()));
+
+                for expr in &query.partition_by {
+                    match &expr.kind {
+                        ExprKind::Column { name, .. }
+                            if PSEUDO_COLUMNS[..3].contains(&name.text.as_str()) =>
+                        {
+                            items.push((names.next_generated(), expr.clone()))
+                        }
+                        ExprKind::Column { .. } | ExprKind::Literal(Value::Null) => {}
+                        _ => items.push((names.name_for(expr), expr.clone())),
+                    }
                 }
+                let is_key = |name: &str| plan.keys.iter().any(|key| key.contains(&Expr::column(None, name)));
                 let synthetic =
-                    scope.columns().iter().filter(|it| it.qualifier.is_none() && !it.name.ends_with('\0'));
+                    scope.columns().iter().filter(|it| it.qualifier.is_none() && is_key(&it.name));
                 items.extend(synthetic.map(|it| (it.name.clone(), Expr::column(None, &it.name))));
                 items.extend(plan.inputs.iter().flat_map(|input| all(input, query, purpose, *at)));
             }
@@ -113,10 +125,18 @@ pub fn resolve_aliases(
     if purpose != Purpose::Scan {
         return Ok(query);
     }
+    let mut repeated = 0;
+    let mut repeat = |item: &Expr| {
+        repeated += item.to_string().len();
+        if repeated > REPEATED_BYTES_MAX {
+            refuse!(item.at; "The query repeats more than {REPEATED_BYTES_MAX} bytes of its select list.");
+        }
+        Ok::<_, crate::Error>(item.clone())
+    };
     let aliased = |expr: &Expr, prefers_alias: bool| {
         let ExprKind::Column { qualifier: None, name } = &expr.kind else { return None };
         let item = items.iter().find(|(alias, _)| alias.eq_ignore_ascii_case(&name.text));
-        item.filter(|_| prefers_alias || scope.resolve(None, name).is_err()).map(|(_, expr)| expr.clone())
+        item.filter(|_| prefers_alias || scope.resolve(None, name).is_err()).map(|(_, expr)| expr)
     };
     let sorts = query.order_by.iter_mut().map(|it| (&mut it.expr, true));
     for (expr, prefers_alias) in query.group_by.iter_mut().map(|it| (it, false)).chain(sorts) {
@@ -125,29 +145,52 @@ pub fn resolve_aliases(
             else {
                 refuse!(expr.at; "The select list has no column {position}.");
             };
-            *expr = item.clone();
+            *expr = repeat(item)?;
         } else if let Some(item) = aliased(expr, prefers_alias) {
-            *expr = item;
+            *expr = repeat(item)?;
         }
     }
     let mut open =
         Vec::from_iter(query.having.iter_mut().chain(query.order_by.iter_mut().map(|it| &mut it.expr)));
     while let Some(expr) = open.pop() {
         match aliased(expr, false) {
-            Some(item) => *expr = item,
+            Some(item) => *expr = repeat(item)?,
             None => open.extend(expr.children_mut()),
         }
     }
     Ok(query)
 }
 
+/// The bounds of the query's own window belong to no source, but may be written with the name of one.
+pub fn unqualify_bounds(query: &Query) -> Query {
+    let mut query = query.clone();
+    let selected = query
+        .select
+        .iter_mut()
+        .filter_map(|item| if let SelectItem::Expr { expr, .. } = item { Some(expr) } else { None });
+    let mut open = Vec::from_iter(selected.chain(&mut query.having).filter(|_| query.window.is_some()));
+    while let Some(expr) = open.pop() {
+        if let ExprKind::Column { qualifier, name } = &mut expr.kind {
+            qualifier.take_if(|_| PSEUDO_COLUMNS[3..].contains(&name.text.as_str()));
+        }
+        open.extend(expr.children_mut());
+    }
+    query
+}
+
 /// Binds the select list. Of the expressions that have the value of a key column, the first that is selected is the key.
 pub fn bind(items: &[(String, Expr)], keys: &[Vec<Expr>], scope: &Scope) -> Result<Vec<Selected>> {
     let is_selected = |key: &&Expr| items.iter().any(|(_, expr)| scope.same(expr, key));
     let chosen = Vec::from_iter(keys.iter().map(|key| key.iter().find(is_selected)));
+    let mut constants = 0;
     let bind = |(name, expr): &(String, Expr)| {
+        let bound = scope.bind(expr)?;
+        constants += bound.as_constant().map_or(0, Value::size);
+        if constants > CONSTANT_BYTES_MAX {
+            refuse!(expr.at; "The constants of the select list have more than {CONSTANT_BYTES_MAX} bytes.");
+        }
         let key = chosen.iter().position(|key| key.is_some_and(|key| scope.same(expr, key)));
-        Ok(Selected { name: name.clone(), expr: scope.bind(expr)?, key })
+        Ok(Selected { name: name.clone(), expr: bound, key })
     };
     items.iter().map(bind).collect()
 }

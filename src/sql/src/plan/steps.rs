@@ -7,7 +7,9 @@ use std::fmt::Display;
 use milena_runtime::{Runtime, Shared};
 use milena_sql_core::{BoundExpr, Env, Value};
 
-use super::{Grouping, Plan, Row};
+use super::{Grouping, Plan, Row, Selected};
+
+const COMPUTED_BYTES_MAX: usize = 64 << 20;
 
 /// Counts the records that a query could not read or write, and the expressions that failed.
 #[derive(Clone)]
@@ -74,7 +76,20 @@ impl Plan {
     }
 
     pub fn project(&self, row: &[Value], env: &Env, problems: &Problems) -> Row {
-        self.select.iter().map(|it| problems.eval(&it.expr, row, env)).collect()
+        let mut computed = 0;
+        let column = |it: &Selected| {
+            if computed > COMPUTED_BYTES_MAX {
+                problems.report(format_args!(
+                    "{} is NULL, since its row has more than {COMPUTED_BYTES_MAX} bytes",
+                    it.name
+                ));
+                return Value::Null;
+            }
+            let value = problems.eval(&it.expr, row, env);
+            computed += if it.expr.as_column().is_some() { 0 } else { value.size() };
+            value
+        };
+        self.select.iter().map(column).collect()
     }
 }
 

@@ -64,6 +64,8 @@ pub fn topology(
     let flow = parts.filter(flow);
     let results = match (&plan.grouping, flow) {
         (Some(grouping), flow) => parts.group(flow, grouping)?,
+        // for a client, a record without a value would be a deleted row
+        (None, Flow::Stream(stream)) if matches!(target, Target::Client) => stream.filter_values(|_| true),
         (None, Flow::Stream(stream)) => stream,
         (None, Flow::Table(table)) => table.to_stream(),
     };

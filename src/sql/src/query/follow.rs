@@ -7,8 +7,8 @@ use milena_sql_core::Value;
 use milena_sql_core::ast::{Name, SourceKind};
 
 use super::tail::{Start, Tail};
-use super::tasks::Tasks;
-use super::{Event, Run, topic};
+use super::tasks::{OUTPUT_BYTES, Tasks};
+use super::{Event, RECORDS_PER_TURN, Run, next_turn, topic};
 use crate::catalogue::Source;
 use crate::error::Result;
 use crate::format::{KnownSchemas, Unread, as_text};
@@ -16,9 +16,6 @@ use crate::plan::{Plan, Target, topology};
 use crate::prepare::{check_inputs, likely_schemas};
 use crate::services::learn_schema;
 use crate::settings::{OFFSET_RESET, Properties};
-
-/// Results are sent after this many, or when the records that have arrived are processed.
-const RESULTS_PER_EVENT: usize = 256;
 
 /// As in ksqlDB: unless `auto.offset.reset` is set, tables are read from their start and streams from their end.
 pub fn starts_at_end(source: &Source, properties: &Properties) -> bool {
@@ -55,16 +52,18 @@ impl Run<'_> {
         );
         let mut has_warned = false;
         while left > 0 {
-            let (mut results, mut needs_fetch) = (Vec::new(), false);
-            while results.len() < RESULTS_PER_EVENT && (results.len() as u64) < left && !needs_fetch {
-                match tail.next()? {
-                    Some((at, record)) => {
-                        tasks.process(at.topic, at.partition.get(), record, &mut results).await?
-                    }
-                    None => needs_fetch = true,
+            let (mut results, mut bytes, mut needs_fetch) = (Vec::new(), 0, false);
+            for _ in 0..RECORDS_PER_TURN {
+                let Some((at, record)) = tail.next()? else {
+                    needs_fetch = true;
+                    break;
+                };
+                bytes += tasks.process(at, record, &mut results, left, &self.limits).await?;
+                if bytes > OUTPUT_BYTES || results.len() as u64 >= left {
+                    break;
                 }
-                self.limits.check_memory(tasks.bytes())?;
             }
+            next_turn().await;
             results.truncate(left.try_into().unwrap_or(usize::MAX));
             left -= results.len() as u64;
             for run in results.chunk_by(|one, other| one.1 == other.1) {

@@ -11,7 +11,9 @@ mod tasks;
 pub mod topic;
 
 use std::sync::Arc;
+use std::task::Poll;
 
+pub use bounds::Bounds;
 pub use follow::starts_at_end;
 use milena_runtime::sync::mpsc;
 use milena_sql_core::SqlType;
@@ -28,6 +30,20 @@ use crate::services::Cluster;
 use crate::settings::{Limits, Properties};
 
 const ROWS_PER_EVENT: usize = 1024;
+/// After this many records, a query can be cancelled and other tasks can run.
+const RECORDS_PER_TURN: usize = 128;
+
+async fn next_turn() {
+    let mut has_waited = false;
+    std::future::poll_fn(|context| {
+        if std::mem::replace(&mut has_waited, true) {
+            return Poll::Ready(());
+        }
+        context.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await;
+}
 
 /// A column of a result.
 #[derive(Clone, Debug, PartialEq, Eq)]

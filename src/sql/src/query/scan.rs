@@ -7,18 +7,19 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use milena_client::{
-    Client, FetchOptions, Isolation, Offset, OffsetSpec, PartitionIndex, Record, Timestamp, TopicName,
-    TopicPartition, partition_of_key,
+    Client, FetchOptions, Fetched, Isolation, Offset, OffsetSpec, PartitionIndex, Record, Timestamp,
+    TopicName, TopicPartition, partition_of_key,
 };
 use milena_runtime::Lane;
 use milena_runtime::sync::mpsc;
 use milena_sql_core::Scope;
 use milena_sql_core::ast::{Query, SourceKind};
 
-use super::bounds::Bounds;
+use milena_types::ErrorCode;
+
 use super::scanner::Scanner;
 use super::tables::Tables;
-use super::{Event, Run};
+use super::{Bounds, Event, RECORDS_PER_TURN, Run, next_turn};
 use crate::error::{Result, refuse};
 use crate::plan::Plan;
 use crate::services::{Services, learn_schema};
@@ -27,7 +28,7 @@ const SAMPLED_PARTITIONS: usize = 8;
 /// From the start and from the end of each.
 const SAMPLED_RECORDS: usize = 500;
 
-pub fn options() -> FetchOptions {
+fn options() -> FetchOptions {
     FetchOptions {
         max_wait: Duration::from_millis(100),
         isolation: Isolation::ReadCommitted,
@@ -53,10 +54,10 @@ pub async fn sample(client: &Client, topic: &TopicName) -> Result<Vec<Record>> {
         offsets(client, topic, OffsetSpec::Latest).await?,
     );
     let filled = (0..).zip(starts.into_iter().zip(ends)).filter(|(_, (start, end))| start < end);
-    let (mut sample, options) = (Vec::new(), FetchOptions { max_bytes: 256 << 10, ..options() });
+    let mut sample = Vec::new();
     for (partition, (start, end)) in filled.take(SAMPLED_PARTITIONS) {
         for from in BTreeSet::from([start, start.max(end - SAMPLED_RECORDS as i64)]) {
-            let fetched = client.fetch(topic, PartitionIndex(partition), Offset(from), &options).await?;
+            let fetched = fetch_kept(client, topic, partition, from).await?;
             sample.extend(fetched.records.into_iter().take(SAMPLED_RECORDS));
         }
     }
@@ -87,6 +88,30 @@ async fn ranges(client: &Client, topic: &TopicName, bounds: &Bounds) -> Result<V
         .map(|(partition, range)| (partition, narrow(range)))
         .filter(|(_, range)| !range.is_empty())
         .collect())
+}
+
+/// Fetches from `offset`, or from the start of the log if retention has deleted that meanwhile.
+pub async fn fetch_kept(
+    client: &Client,
+    topic: &TopicName,
+    partition: i32,
+    mut offset: i64,
+) -> Result<Fetched> {
+    let partition = PartitionIndex(partition);
+    loop {
+        let error = match client.fetch(topic, partition, Offset(offset), &options()).await {
+            Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => error,
+            fetched => return Ok(fetched?),
+        };
+        let start = client
+            .list_offsets(topic, partition, OffsetSpec::Earliest, Isolation::ReadCommitted)
+            .await?
+            .offset
+            .get();
+        if start <= std::mem::replace(&mut offset, start) {
+            return Err(error.into());
+        }
+    }
 }
 
 struct Chunk {
@@ -122,8 +147,8 @@ async fn fetch(
             continue;
         }
         while start < end {
-            let fetched = client.fetch(&topic, PartitionIndex(partition), Offset(start), &options()).await;
-            let chunk = fetched.map_err(Into::into).map(|mut fetched| {
+            let fetched = fetch_kept(&client, &topic, partition, start).await;
+            let chunk = fetched.map(|mut fetched| {
                 fetched.records.truncate(fetched.records.partition_point(|record| record.offset.get() < end));
                 let from = std::mem::replace(&mut start, fetched.next_offset.get().min(end));
                 Chunk {
@@ -175,7 +200,10 @@ impl Run<'_> {
         while !scanner.is_complete()
             && let Some(chunk) = chunks.recv().await.transpose()?
         {
-            for record in chunk.records.iter().filter(can_match) {
+            for (count, record) in (1..).zip(chunk.records.iter().filter(can_match)) {
+                if count % RECORDS_PER_TURN == 0 {
+                    next_turn().await;
+                }
                 while let Some(id) = scanner.feed(chunk.partition, record)? {
                     learn_schema(&**self.cluster, id, &mut scanner.known).await?;
                 }

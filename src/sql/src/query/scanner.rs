@@ -46,10 +46,12 @@ pub struct Scanner {
     table_key: Option<Vec<usize>>,
     latest: BTreeMap<Vec<u8>, Row>,
     groups: BTreeMap<Vec<u8>, Group>,
+    /// If the order of rows matters: the groups of earlier partitions, with which `groups` merge by time.
+    earlier: BTreeMap<Vec<u8>, Group>,
     /// The values to sort by, then the selected ones.
     unsorted: Vec<Row>,
-    /// The memory of `latest`, `groups` and `unsorted`.
-    held: [usize; 3],
+    /// The memory of `latest`, `groups`, `unsorted` and `earlier`.
+    held: [usize; 4],
     unmeasured: usize,
     /// Results for the caller to take.
     pub ready: Vec<Row>,
@@ -82,7 +84,8 @@ impl Scanner {
             latest: BTreeMap::new(),
             groups: BTreeMap::new(),
             unsorted: Vec::new(),
-            held: [0; 3],
+            held: [0; 4],
+            earlier: BTreeMap::new(),
             unmeasured: 0,
             ready: Vec::new(),
             ready_bytes: 0,
@@ -138,7 +141,23 @@ impl Scanner {
         let mut rows = Vec::from_iter(std::mem::take(&mut self.latest).into_values());
         let slots = self.table_key.clone().unwrap_or_default();
         rows.sort_by(|one, other| slots.iter().map(|at| &one[*at]).cmp(slots.iter().map(|at| &other[*at])));
-        rows.into_iter().try_for_each(|row| self.accept(&row))
+        rows.into_iter().try_for_each(|row| self.accept(&row))?;
+        if let Some(grouping) = self.plan.grouping.as_ref().filter(|grouping| grouping.is_ordered) {
+            self.held[1] = 0;
+            for (key, group) in std::mem::take(&mut self.groups) {
+                let merged = match self.earlier.remove(&key) {
+                    Some(mut old) => {
+                        self.held[3] -= key.len() + size(&old.state);
+                        grouping.merge(&mut old.state, &group.state, &self.problems);
+                        old
+                    }
+                    None => group,
+                };
+                self.held[3] += key.len() + size(&merged.state);
+                self.earlier.insert(key, merged);
+            }
+        }
+        self.check_memory()
     }
 
     fn check_memory(&self) -> Result<()> {
@@ -238,6 +257,8 @@ impl Scanner {
     pub fn finish(&mut self) -> Result<()> {
         let plan = self.plan.clone();
         if let Some(grouping) = &plan.grouping {
+            self.groups.append(&mut self.earlier);
+            self.held[3] = 0;
             let mut groups = Vec::from_iter(std::mem::take(&mut self.groups).into_values());
             if groups.is_empty() && grouping.keys.is_empty() && grouping.window.is_none() {
                 groups.push(Group { state: grouping.start(Row::new()), window: None });

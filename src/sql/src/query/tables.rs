@@ -6,12 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use milena_client::{Client, Header, Offset, PartitionIndex, Record, TopicName};
+use milena_client::{Client, Header, Record, TopicName};
 use milena_runtime::sync::Mutex;
 use milena_runtime::{Runtime, Shared};
 use milena_types::{Instant, TopicId};
 
-use super::scan::options;
+use super::scan::fetch_kept;
 use crate::error::Result;
 
 /// A copy is dropped after this time without use, long before compaction removes a tombstone that it has not seen.
@@ -91,9 +91,7 @@ impl Tables {
         let Some(copy) = found else { return Ok(None) };
         let mut copy = copy.lock().await;
         while copy.next < offsets.end {
-            let fetched = client
-                .fetch(topic, PartitionIndex(partition), Offset(copy.next.max(offsets.start)), &options())
-                .await?;
+            let fetched = fetch_kept(client, topic, partition, copy.next.max(offsets.start)).await?;
             fetched.records.iter().for_each(|record| copy.apply(record));
             copy.next = fetched.next_offset.get();
             let fits = self.partitions.with_now(|all| {

@@ -5,15 +5,18 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
 
 use bytes::Bytes;
-use milena_client::{Offset, Record, Timestamp, TopicName, partition_of_key};
+use milena_client::{Offset, Record, Timestamp, TopicName, TopicPartition, partition_of_key};
 use milena_runtime::{Runtime, Shared};
 use milena_streams::{MemoryStore, Output, Read, Store, Task, TaskOptions, Topology};
 
 use crate::error::{Error, Result};
 use crate::plan::{Row, Target};
+use crate::settings::Limits;
 
 /// What an entry of a store needs besides its bytes.
 const ENTRY_BYTES: usize = 96;
+/// The memory is checked, and results are sent, after this much output.
+pub const OUTPUT_BYTES: usize = 1 << 20;
 
 /// A store that adds its size to a total.
 struct Measured {
@@ -84,41 +87,52 @@ impl Tasks {
         Tasks { topology, routes, tasks: BTreeMap::new(), bytes: runtime.shared(0) }
     }
 
-    /// The memory of the stores.
-    pub fn bytes(&self) -> usize {
-        self.bytes.with_now(|bytes| *bytes)
-    }
-
-    /// Processes a record and all that it causes. Each result says whether its row is deleted.
+    /// Processes a record and all that it causes, up to `most` results. Each result says whether its row is deleted.
+    /// Returns the size of what it has caused.
     pub async fn process(
         &mut self,
-        topic: TopicName,
-        partition: i32,
+        at: TopicPartition,
         record: Record,
         results: &mut Vec<(Row, bool)>,
-    ) -> Result<()> {
-        let mut waiting = VecDeque::from([(topic, partition, record)]);
+        most: u64,
+        limits: &Limits,
+    ) -> Result<usize> {
+        let (mut waiting, mut caused) = (VecDeque::from([(at.topic, at.partition.get(), record)]), 0);
         while let Some((topic, partition, record)) = waiting.pop_front() {
             let Some(&(id, source, _)) = self.routes.get(&topic) else { continue };
             let task = self.tasks.entry((id, partition)).or_insert_with(|| {
                 let store =
                     || Measured { store: MemoryStore::default(), total: self.bytes.clone(), expired: 0 };
-                Task::new(&self.topology, id, partition, &mut |_| Box::new(store()), TaskOptions::default())
+                let options = TaskOptions { output_bytes: OUTPUT_BYTES, ..TaskOptions::default() };
+                Task::new(&self.topology, id, partition, &mut |_| Box::new(store()), options)
             });
             let input = task.parse(source, record);
-            task.process(input, 0).await.map_err(|error| Error::Unavailable(error.to_string()))?;
-            for Output { topic, key, value, timestamp, headers, partition, partition_key } in task.drain() {
-                let Some(&(.., count)) = self.routes.get(&topic) else {
-                    results.extend(Target::client_row(key.as_deref(), value.as_deref()));
-                    continue;
-                };
-                let by_key =
-                    partition_key.as_ref().or(key.as_ref()).map(|key| partition_of_key(key, count).get());
-                let record =
-                    Record { offset: Offset::ZERO, timestamp: Timestamp(timestamp), key, value, headers };
-                waiting.push_back((topic, partition.or(by_key).unwrap_or(0), record));
+            let mut step = task.process(input, 0).await;
+            loop {
+                step.map_err(|error| Error::Unavailable(error.to_string()))?;
+                for Output { topic, key, value, timestamp, headers, partition, partition_key } in task.drain()
+                {
+                    caused += size(&[], value.as_deref().unwrap_or_default());
+                    let Some(&(.., count)) = self.routes.get(&topic) else {
+                        results.extend(Target::client_row(key.as_deref(), value.as_deref()));
+                        continue;
+                    };
+                    let by_key =
+                        partition_key.as_ref().or(key.as_ref()).map(|key| partition_of_key(key, count).get());
+                    let record =
+                        Record { offset: Offset::ZERO, timestamp: Timestamp(timestamp), key, value, headers };
+                    waiting.push_back((topic, partition.or(by_key).unwrap_or(0), record));
+                }
+                if results.len() as u64 >= most {
+                    return Ok(caused);
+                }
+                limits.check_memory(caused + self.bytes.with_now(|bytes| *bytes))?;
+                if !task.is_busy() {
+                    break;
+                }
+                step = task.resume().await;
             }
         }
-        Ok(())
+        Ok(caused)
     }
 }

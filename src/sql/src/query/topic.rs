@@ -52,10 +52,15 @@ fn json_fields(values: &[&[u8]]) -> Option<Vec<String>> {
         });
         if parsed.is_ok() {
             objects += 1;
-            names.extend(
-                own.into_iter()
-                    .filter(|name| seen.len() < SAMPLED_COLUMNS_MAX && seen.insert(name.to_uppercase())),
-            );
+            // names that differ in case are one column, unless a record has both
+            let mut in_record = BTreeSet::new();
+            for name in own.into_iter().take(SAMPLED_COLUMNS_MAX) {
+                let (is_new, is_second) =
+                    (seen.insert(name.to_ascii_uppercase()), !in_record.insert(name.to_ascii_uppercase()));
+                if names.len() < SAMPLED_COLUMNS_MAX && (is_new || is_second && !names.contains(&name)) {
+                    names.push(name);
+                }
+            }
         }
     }
     (objects * 2 >= values.len()).then_some(names)
@@ -137,15 +142,21 @@ pub async fn define(
         unsampled.push(first + fields.len());
         fields.push((name.written.clone(), SqlType::Any));
     }
-    let key =
-        has_key.then(|| SourceColumn { name: "ROWKEY".to_owned(), ty: SqlType::Any, role: ColumnRole::Key });
+    // a number of 8 bytes starts as a schema id does
+    let mut keys = sample.iter().filter_map(|record| record.key.as_deref()).peekable();
+    let are_numbers = format.in_registry().is_none()
+        && keys.peek().is_some()
+        && keys.all(|key| key.len() == 8 && matches!(key[0], 0..32 | 255));
+    let (key_format, ty) =
+        if are_numbers { (Format::Kafka, SqlType::BigInt) } else { (Format::None, SqlType::Any) };
+    let key = has_key.then(|| SourceColumn { name: "ROWKEY".to_owned(), ty, role: ColumnRole::Key });
     let values = fields.into_iter().map(|(name, ty)| SourceColumn { name, ty, role: ColumnRole::Value });
     let source = Source {
         name: topic.to_string(),
         kind: SourceKind::Stream,
         topic,
         columns: key.into_iter().chain(values).collect(),
-        key: Encoding::new(Format::None),
+        key: Encoding::new(key_format),
         value: Encoding::new(format),
         window: None,
         timestamp: None,

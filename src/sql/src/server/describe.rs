@@ -202,11 +202,15 @@ impl Server {
         for query in catalogue.writers(&source.name) {
             let Some(running) = self.running(query) else { continue };
             if let Some(streams) = running.report.with_now(|report| report.streams(query.sequence)) {
-                statistics += &format!(
-                    "{}: {} records processed on this server\n",
-                    query.id,
-                    streams.metrics().records.processed
-                );
+                let records = streams.metrics().records;
+                if records.serialization_errors > 0 {
+                    errors += &format!(
+                        "{}: {} results exceeded max.request.size on this server\n",
+                        query.id, records.serialization_errors
+                    );
+                }
+                statistics +=
+                    &format!("{}: {} records processed on this server\n", query.id, records.processed);
             }
             if let Some((count, first)) = running.problems.summary() {
                 errors += &format!(

@@ -90,7 +90,7 @@ fn line_events(line: &[u8]) -> Result<Vec<Event>> {
         &entity[..entity.iter().rposition(|byte| *byte == b'}').map_or(0, |at| at + 1)],
     )
     .unwrap_or_default();
-    if let Some(message) = json["errorMessage"]["message"].as_str() {
+    if let Some(message) = json["errorMessage"]["message"].as_str().or(json["message"].as_str()) {
         return Err(Error::new(message));
     }
     let column = |name: &Json| ResultColumn {

@@ -275,20 +275,19 @@ fn the_cases_pass_and_the_docs_count_them() {
         std::fs::read_dir(&place).map_or(vec![place], |all| all.map(|entry| entry.unwrap().path()).collect());
     files.sort();
     let host = milena_host::Host::new(Default::default()).unwrap();
-    let (mut counts, mut failed) = (Vec::new(), 0);
+    let (mut counts, mut failed) = (Vec::new(), String::new());
     for file in files.iter().filter(|file| file.extension().is_none_or(|it| it != "md")) {
         let (topic, mut passed) = (file.file_stem().unwrap().to_string_lossy().into_owned(), 0);
         for (name, steps) in cases(&std::fs::read_to_string(file).unwrap()) {
-            match run(&host.runtime(), &steps).inspect_err(|why| println!("FAILED {topic}: {name}\n  {why}"))
-            {
+            match run(&host.runtime(), &steps) {
                 Ok(()) => passed += 1,
-                Err(_) => failed += 1,
+                Err(why) => failed += &format!("FAILED {topic}: {name}\n  {why}\n"),
             }
         }
         counts.push((topic, passed));
     }
     println!("{} cases pass", counts.iter().map(|it| it.1).sum::<usize>());
-    assert_eq!(failed, 0);
+    assert!(failed.is_empty(), "\n{failed}");
     if chosen.is_none() {
         let path = root.join("../../docs/sql-coverage.md");
         let page = std::fs::read_to_string(&path).unwrap();
