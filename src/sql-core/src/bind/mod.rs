@@ -30,7 +30,7 @@ type Result<T> = std::result::Result<T, SqlError>;
 const TIME_COLUMNS: [&str; 3] = ["ROWTIME", "WINDOWSTART", "WINDOWEND"];
 
 /// How many bytes of constants one expression may compute ahead; the rest is computed for each row.
-const MAX_FOLDED_BYTES: usize = 4 << 20;
+const MAX_FOLDED_BYTES: usize = 64 << 10;
 
 /// A bound part of an expression.
 #[derive(Clone)]

@@ -147,7 +147,7 @@ impl Binder<'_> {
             let meant = if op == Comparison::NotEqual { "IS NOT NULL" } else { "IS NULL" };
             return Err(SqlError { suggestion: Some(meant.to_owned()), ..error });
         }
-        let written = format!("{:#} {op} {:#}", left.ty, right.ty);
+        let written = (left.ty.clone(), right.ty.clone());
         let right = self.adapt(right, &left)?;
         let left = self.adapt(left, &right)?;
         let is_equality = knows_null || matches!(op, Comparison::Equal | Comparison::NotEqual);
@@ -162,7 +162,9 @@ impl Binder<'_> {
             Some(ty) => Some([self.coerce(left, &ty)?, self.coerce(right, &ty)?]),
             None => None,
         };
-        let sides = sides.ok_or_else(|| SqlError::new(at, format!("Cannot compare {written}.")))?;
+        let sides = sides.ok_or_else(|| {
+            SqlError::new(at, format!("Cannot compare {:#} {op} {:#}.", written.0, written.1))
+        })?;
         Ok(Node::Compare(op, sides.map(|side| side.node).into()))
     }
 

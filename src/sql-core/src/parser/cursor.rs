@@ -37,6 +37,8 @@ pub(super) struct Parser<'a> {
     pub parameters: Vec<String>,
     /// How many parts the named types in this statement may still have.
     pub type_parts_left: usize,
+    /// How many `LIKE` and regular expressions the statement has so far.
+    pub patterns: usize,
 }
 
 impl<'a> Parser<'a> {
@@ -63,6 +65,7 @@ impl<'a> Parser<'a> {
             heights,
             parameters,
             type_parts_left: MAX_TOKENS,
+            patterns: 0,
         }
     }
 

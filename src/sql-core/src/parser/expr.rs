@@ -30,12 +30,20 @@ const OPERATORS: [(&str, u8, Option<Arithmetic>); 6] = [
 /// The functions whose first argument is a unit. Elsewhere `DAYS` may name a column.
 const WITH_UNIT: [&str; 6] = ["DATEADD", "DATESUB", "TIMEADD", "TIMESUB", "TIMESTAMPADD", "TIMESTAMPSUB"];
 
+/// Each may compile to 1 MiB.
+const MAX_PATTERNS: usize = 256;
+
 /// Small on the stack, of which the recursion needs much in builds without optimisation.
 type Tree = Box<Expr>;
 
 impl Parser<'_> {
     /// Makes every expression, after its operands, and so bounds the height of the tree.
     fn node(&mut self, kind: ExprKind, at: Position) -> Result<Tree> {
+        let is_regex = matches!(&kind, ExprKind::Call { name, .. } if name.starts_with("REGEXP_"));
+        self.patterns += usize::from(is_regex || matches!(kind, ExprKind::Like { .. }));
+        if self.patterns > MAX_PATTERNS {
+            return Err(SqlError::new(at, format!("The statement has more than {MAX_PATTERNS} patterns.")));
+        }
         let expr = Box::new(Expr { kind, at });
         let first_operand = self.heights.len().saturating_sub(expr.children().len());
         let height = self.heights.drain(first_operand..).max().unwrap_or(0) + 1;

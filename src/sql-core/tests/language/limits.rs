@@ -58,6 +58,8 @@ fn scripts_statements_variables_and_types_are_bounded() {
         refusal(&"a ".repeat(MAX_TOKENS + 1)),
         "The statement has more than 100000 words and symbols."
     );
+    let patterns = format!("SELECT {}1 FROM s", "a LIKE 'b', REGEXP_EXTRACT('c', d), ".repeat(129));
+    assert_eq!(refusal(&patterns), "The statement has more than 256 patterns.");
     let doubling = format!("DEFINE a = '{}';{}", "x".repeat(1000), "DEFINE a = '${a}${a}';".repeat(60));
     assert_eq!(refusal(&doubling), "Variables add more than 4 MiB to the script.");
     let types = (0..60).map(|n| format!("CREATE TYPE t{} AS STRUCT<a t{n}, b t{n}>;", n + 1));

@@ -97,28 +97,33 @@ fn expression() -> impl Strategy<Value = String> {
     })
 }
 
-fn value() -> impl Strategy<Value = Value> {
+fn leaf() -> impl Strategy<Value = Value> {
     let edges = select(vec![0, 1, -1, 1 << 53, (1 << 53) + 1, i64::MAX, i64::MIN]);
-    let leaf =
-        prop_oneof![
-            select(vec![
-                Value::Null,
-                true.into(),
-                f64::NAN.into(),
-                (-0.0).into(),
-                f64::INFINITY.into(),
-                0.5.into()
-            ]),
-            (-1..2).prop_map(Value::Int),
-            edges.clone().prop_map(Value::BigInt),
-            edges.clone().prop_map(|number| Value::Double(number as f64)),
-            edges.prop_map(|number| Decimal::parse(&format!("{number}.0")).unwrap().into()),
-            select(vec!["0.5", "0.50", "0.1", "0.10", "9223372036854775808"])
-                .prop_map(|text| Decimal::parse(text).unwrap().into()),
-            "[aé]{0,2}".prop_map(Value::from),
-            select(vec![Value::Date(1), Value::Time(1), Value::Timestamp(1), Value::Bytes(vec![1].into())]),
-        ];
-    leaf.prop_recursive(2, 4, 2, |inner| {
+    prop_oneof![
+        select(vec![
+            Value::Null,
+            true.into(),
+            f64::NAN.into(),
+            (-0.0).into(),
+            f64::INFINITY.into(),
+            0.5.into()
+        ]),
+        (-1..2).prop_map(Value::Int),
+        edges.clone().prop_map(Value::BigInt),
+        edges.clone().prop_map(|number| Value::Double(number as f64)),
+        edges.prop_map(|number| Decimal::parse(&format!("{number}.0")).unwrap().into()),
+        select(vec!["0.5", "0.50", "0.1", "0.10", "9223372036854775808"]).prop_map(|text| Decimal::parse(
+            text
+        )
+        .unwrap()
+        .into()),
+        "[aé]{0,2}".prop_map(Value::from),
+        select(vec![Value::Date(1), Value::Time(1), Value::Timestamp(1), Value::Bytes(vec![1].into())]),
+    ]
+}
+
+fn value() -> impl Strategy<Value = Value> {
+    leaf().prop_recursive(2, 4, 2, |inner| {
         prop_oneof![
             prop::collection::vec(inner.clone(), 0..3).prop_map(Value::array),
             prop::collection::vec(inner.clone(), 0..3).prop_map(Value::structure),
@@ -234,8 +239,10 @@ proptest! {
     }
 
     #[test]
-    fn the_order_is_total_and_keys_agree_with_it(values in prop::collection::vec(value(), 12)) {
-        let mut sorted = values;
+    fn the_order_is_total_and_keys_agree_with_it(
+        leaves in prop::collection::vec(leaf(), 12), nested in prop::collection::vec(value(), 3),
+    ) {
+        let mut sorted = [leaves, nested].concat();
         sorted.sort();
         for (index, a) in sorted.iter().enumerate() {
             for b in &sorted[index..] {
