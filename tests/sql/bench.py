@@ -56,7 +56,7 @@ def main():
         brokers, pid = ["-b", bootstrap(cluster)], cluster.processes[1].pid
         for count in (asked.records // 10, asked.records):
             topic, path = f"orders{count}", f"{folder}/{count}.json"
-            export = f"import duckdb; duckdb.sql('''COPY (SELECT {LINE} FROM range({count}) t(i)) TO '{path}' (FORMAT csv, HEADER false, QUOTE '', DELIMITER '|') ''')"
+            export = f"import duckdb; duckdb.sql('SET enable_progress_bar=false'); duckdb.sql('''COPY (SELECT {LINE} FROM range({count}) t(i)) TO '{path}' (FORMAT csv, HEADER false, QUOTE '', DELIMITER '|') ''')"
             subprocess.run([sys.executable, "-c", export], check=True)
             subprocess.run([asked.milena, "topic", "create", topic, "--partitions", "4", *brokers], check=True, capture_output=True)
             with open(path, "rb") as lines:
