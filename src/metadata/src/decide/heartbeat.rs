@@ -190,6 +190,8 @@ fn next_state(
     };
     match present {
         ControlState::Fenced if request.want_shut_down => ControlState::ShutdownNow,
+        // a heartbeat from before the shutdown may arrive late, and must not make a stopping broker a leader
+        ControlState::Fenced if broker.in_controlled_shutdown => ControlState::Fenced,
         ControlState::Fenced if !request.want_fence && has_caught_up(broker, request) => {
             ControlState::Unfenced
         }

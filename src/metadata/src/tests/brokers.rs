@@ -160,6 +160,19 @@ fn a_shutdown_waits_until_other_brokers_know_the_new_leader() {
 }
 
 #[test]
+fn a_late_heartbeat_does_not_unfence_a_broker_that_has_shut_down() {
+    let mut world = World::new();
+    world.start(1);
+    world.create(vec![assigned("t", &[(0, &[1])])]);
+    let late = world.heartbeat(1);
+    for _ in 0..2 {
+        world.beat(BrokerHeartbeatRequest { want_shut_down: true, ..world.heartbeat(1) });
+    }
+    assert!(world.beat(late).is_fenced);
+    assert_eq!(world.partition("t", 0).leader, None);
+}
+
+#[test]
 fn a_new_incarnation_never_leads_in_an_epoch_of_the_old_one() {
     let mut world = World::new();
     world.start(1);
