@@ -88,6 +88,7 @@ impl From<TransactionError> for Setback {
     fn from(error: TransactionError) -> Setback {
         match error {
             error if error.is_retriable() => Setback::Retry(error.to_string()),
+            TransactionError::Fenced { .. } => Setback::Retry(error.to_string()),
             TransactionError::Client(error) => error.into(),
             error => Setback::Fatal(error.into()),
         }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use milena_client::{
     Client, CommittedOffsets, Delivery, GroupMetadata, Offset, Payload, Producer, ProducerConfig,
-    TopicPartition, Transaction, TransactionConfig, TransactionalProducer,
+    TopicPartition, Transaction, TransactionConfig, TransactionError, TransactionalProducer,
 };
 
 use crate::error::Setback;
@@ -13,8 +13,9 @@ use crate::{Guarantee, StreamsConfig};
 /// How long a thread that stops tries to abort its transaction.
 const ABORT_TIMEOUT: Duration = Duration::from_secs(10);
 
+#[expect(clippy::large_enum_variant, reason = "each thread has one")]
 pub(super) enum Writer {
-    Transactional(TransactionalProducer),
+    Transactional(TransactionalProducer, TransactionConfig),
     Plain(Producer, ProducerConfig),
 }
 
@@ -36,27 +37,37 @@ impl Writer {
         }
         let mut settings = TransactionConfig::new(transactional_id);
         (settings.timeout, settings.producer) = (config.transaction_timeout, config.producer());
-        Ok(Writer::Transactional(TransactionalProducer::init(client, settings).await?))
+        Ok(Writer::Transactional(TransactionalProducer::init(client, settings.clone()).await?, settings))
     }
 
     pub(super) async fn begin(&mut self) -> Result<Unit<'_>, Setback> {
         Ok(match self {
-            Writer::Transactional(producer) => Unit::Transaction(Box::new(producer.begin().await?)),
+            Writer::Transactional(producer, _) => Unit::Transaction(Box::new(producer.begin().await?)),
             Writer::Plain(producer, _) => Unit::Plain(producer),
         })
     }
 
-    /// Comes after a unit that was not committed. A transaction has aborted itself.
+    /// Comes after a unit that was not committed, and before its tasks start again. What fails here makes the next
+    /// unit fail.
     pub(super) async fn recover(&mut self, client: &Client) {
-        if let Writer::Plain(producer, config) = self {
-            // its changelog records must not arrive after newer ones
-            producer.close().await;
-            *producer = Producer::new(client, config.clone());
+        match self {
+            Writer::Transactional(producer, config) => {
+                // by an administrator, or by a late request of an earlier process
+                let is_fenced = matches!(producer.begin().await, Err(TransactionError::Fenced { .. }));
+                if is_fenced && let Ok(new) = TransactionalProducer::init(client, config.clone()).await {
+                    *producer = new;
+                }
+            }
+            Writer::Plain(producer, config) => {
+                // its changelog records must not arrive after newer ones
+                producer.close().await;
+                *producer = Producer::new(client, config.clone());
+            }
         }
     }
 
     pub(super) async fn close(self, client: &Client) {
-        if let Writer::Transactional(producer) = self
+        if let Writer::Transactional(producer, _) = self
             && let Ok(Err(error)) = client.runtime().timeout(ABORT_TIMEOUT, producer.close()).await
         {
             tracing::warn!("the last transaction stays open until its timeout: {error}");
