@@ -175,7 +175,9 @@ def speed(stack):
                 name, slot = f"{table}_{phase}", f"{table}_{worker.name.lower()}"
                 cpu, start = worker.cpu_seconds(), time.monotonic()
                 worker.put(name, {**postgres.source(name), "slot.name": slot, "snapshot.mode": mode, "table.include.list": f"public.{table}"})
-                until(f"{name} in {worker.name}", lambda: broker.last_key(f"{name}.public.{table}") == {"id": count}, 0.2)
+                # a snapshot has the order of the pages, not of the keys
+                is_last = lambda value: value and (value["source"]["snapshot"] == "last" if value["op"] == "r" else value["after"]["id"] == count)
+                until(f"{name} in {worker.name}", lambda: is_last(broker.last(f"{name}.public.{table}", "%s")), 0.2)
                 figures[worker.name, phase] = (count / (time.monotonic() - start), worker.cpu_seconds() - cpu)
                 expect("records", broker.end_offset(f"{name}.public.{table}") >= count, True)
                 worker.call("DELETE", f"/connectors/{name}")

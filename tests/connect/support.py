@@ -175,8 +175,11 @@ class Broker(Process):
         return [{"key": parsed(r["key"]), "value": parsed(r["payload"]), "headers": [parsed(h) for h in r.get("headers", [])]} for r in records]
 
     def last_key(self, topic):
-        """The key of the last committed record, unless aborted records follow it."""
-        lines = self.kcat("-Ce", "-t", topic, "-o", "-3", "-c", "3", "-f", "%k\\n", "-X", "fetch.wait.max.ms=10", "-X", "fetch.max.bytes=1000000", "-X", "allow.auto.create.topics=false").stdout.splitlines()
+        return self.last(topic, "%k")
+
+    def last(self, topic, part):
+        """The key (`%k`) or value (`%s`) of the last committed record, unless aborted records follow it."""
+        lines = self.kcat("-Ce", "-t", topic, "-o", "-3", "-c", "3", "-f", part + "\n", "-X", "fetch.wait.max.ms=10", "-X", "fetch.max.bytes=1000000", "-X", "allow.auto.create.topics=false").stdout.splitlines()
         return parsed(lines[-1]) if lines else None
 
     def end_offset(self, topic):
