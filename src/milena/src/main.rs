@@ -26,7 +26,7 @@ fn main() -> ExitCode {
 
 fn run(cli: Cli) -> Result<(), Problem> {
     let host = match cli.command {
-        Command::Registry(_) | Command::Connect(_) => {
+        Command::Registry(_) | Command::Connect(_) | Command::Sql(_) | Command::SqlServer(_) => {
             Host::with_stack(HostOptions::default(), command::registry::STACK_BYTES)
         }
         _ => Host::new(HostOptions::default()),
@@ -39,6 +39,8 @@ fn run(cli: Cli) -> Result<(), Problem> {
             Command::Registry(asked) => command::registry::run(&host, asked).await,
             Command::Connect(asked) => command::connect::run(&host, asked).await,
             Command::Connector(connector) => command::connector::run(&runtime, connector).await,
+            Command::Sql(asked) => command::sql::run(&host, asked).await,
+            Command::SqlServer(asked) => command::sql_server::run(&host, asked).await,
             Command::Dev(dev) => command::dev::run(&host, dev).await,
             Command::Format(asked) => command::format::run(&runtime, asked).await,
             Command::RandomUuid => {
@@ -49,6 +51,7 @@ fn run(cli: Cli) -> Result<(), Problem> {
             Command::Topic(topic) => command::topic::run(&host, topic).await,
             Command::Group(group) => command::group::run(&runtime, group).await,
             Command::Txn(txn) => command::txn::run(&runtime, txn).await,
+            Command::Streams(streams) => command::streams::run(&runtime, streams).await,
             Command::Produce(produce) => command::produce::run(&runtime, produce).await,
             Command::Consume(consume) => command::consume::run(&host, consume).await,
             Command::Schema(schema) => command::schema::run(&runtime, schema).await,

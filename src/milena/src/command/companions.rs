@@ -29,7 +29,7 @@ const STOP_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A service of `http.listeners`.
 struct Service {
-    /// Its command, which takes `--child` and `--bootstrap`. Its own keys start with `milena.COMMAND.`.
+    /// Its command, which takes `--child` and `--bootstrap`. Its own keys start with `milena.COMMAND.`, without `-server`.
     command: &'static str,
     /// What messages call it.
     title: &'static str,
@@ -51,11 +51,17 @@ const SERVICES: &[Service] = &[
         addresses: |http| &http.connect,
         check: |settings| super::connect::of_node(settings).map(drop),
     },
+    Service {
+        command: "sql-server",
+        title: "the SQL server",
+        addresses: |http| &http.sql,
+        check: |settings| super::sql_server::of_node(settings).map(drop),
+    },
 ];
 
 /// Whether the service with this command uses the key `name`.
 pub fn is_key(command: &str, name: &str) -> bool {
-    let own = format!("milena.{command}.");
+    let own = format!("milena.{}.", command.trim_end_matches("-server"));
     broker_key(name).is_some() && ["http.", "milena.http.", &own].iter().any(|start| name.starts_with(start))
 }
 

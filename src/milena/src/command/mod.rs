@@ -16,6 +16,9 @@ pub mod schema;
 pub mod serve;
 pub mod settings;
 pub mod sources;
+pub mod sql;
+pub mod sql_server;
+pub mod streams;
 pub mod text;
 pub mod time;
 pub mod topic;
@@ -52,6 +55,8 @@ pub enum Command {
     Registry(registry::RunRegistry),
     /// Run a Connect worker beside any Kafka cluster
     Connect(connect::RunConnect),
+    /// Run a SQL server with ksqlDB's REST API beside any Kafka cluster
+    SqlServer(sql_server::RunSqlServer),
     /// Prepare a node's directories for a cluster of several nodes
     Format(format::FormatNode),
     /// Print a random id for a cluster or a directory
@@ -64,12 +69,16 @@ pub enum Command {
     Group(group::Group),
     /// List, describe and abort transactions; find hanging ones
     Txn(txn::Txn),
+    /// Reset a stream processing application
+    Streams(streams::Streams),
     /// Send lines from standard input as records
     Produce(produce::Produce),
     /// Print the records of a topic
     Consume(consume::Consume),
     /// Register, list, show, check, compare and delete schemas
     Schema(schema::Schema),
+    /// Query topics with SQL; create streams, tables and persistent queries
+    Sql(sql::Sql),
     /// Create, validate, pause, restart and delete connectors; show their states, logs and offsets
     Connector(connector::Connector),
 }

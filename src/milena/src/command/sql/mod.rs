@@ -1,0 +1,247 @@
+//! `milena sql`: runs statements from the command line, a file or standard input.
+
+#![allow(clippy::disallowed_methods, reason = "the command line reads standard input on a thread")]
+
+mod print;
+
+use std::io::{self, IsTerminal, Read};
+
+use clap::Args;
+use milena_client::HostPort;
+use milena_host::{Host, ShutdownSignals};
+use milena_runtime::sync::mpsc;
+use milena_runtime::{Runtime, select};
+use milena_sql::{Event, Sandbox, Settings, Shell, statements};
+use print::{Format, Printer};
+
+use super::{Problem, schema, sources};
+use crate::output;
+
+const DEFAULT_SERVER: &str = "http://127.0.0.1:8088";
+const SCRIPT_BYTES_MAX: u64 = 4 << 20;
+const SCRIPT_DEPTH_MAX: usize = 16;
+
+/// The options of `milena sql`.
+#[derive(Args)]
+#[command(after_help = "\
+Examples:
+  milena sql \"SELECT status, COUNT(*) FROM orders WHERE ROWTIME > '2026-01-01' GROUP BY status\"
+  milena sql --format csv \"SELECT * FROM orders ORDER BY amount DESC LIMIT 10\" > top.csv
+  milena sql \"SELECT * FROM orders WHERE amount > 100 EMIT CHANGES\"     follow the topic until Ctrl-C
+  milena sql --file pipeline.sql --server http://sql-1:8088
+  milena sql --test pipeline-test.sql                                   without a cluster
+  milena sql                                                            a prompt
+
+SELECT and PRINT need only the brokers. Other statements go to a server: see `milena sql-server`.")]
+pub struct Sql {
+    /// Statements, separated by semicolons [default: those on standard input]
+    #[arg(value_name = "STATEMENTS", conflicts_with_all = ["file", "test"])]
+    text: Option<String>,
+    /// Run the statements of a file, up to the first that fails
+    #[arg(long, short = 'f', value_name = "FILE", conflicts_with = "test")]
+    file: Option<String>,
+    /// Run a test file with INSERT and ASSERT statements, in memory
+    #[arg(long, value_name = "FILE")]
+    test: Option<String>,
+    /// How results are printed
+    #[arg(long, value_enum, default_value = "table")]
+    format: Format,
+    /// The same as --format json
+    #[arg(long, conflicts_with = "format")]
+    json: bool,
+    /// The brokers to connect to first, separated by commas [default: 127.0.0.1:9092]
+    #[arg(
+        long,
+        short = 'b',
+        visible_alias = "bootstrap-server",
+        value_name = "HOST:PORT",
+        value_delimiter = ','
+    )]
+    bootstrap: Vec<HostPort>,
+    /// The SQL server; without --bootstrap it also runs the queries [default: http://127.0.0.1:8088]
+    #[arg(long, short = 's', value_name = "URL")]
+    server: Option<String>,
+    /// The Schema Registry, for records with a schema id
+    #[arg(long, short = 'r', value_name = "URL", default_value = schema::DEFAULT_URL)]
+    registry: String,
+    /// The ksql.service.id whose streams and tables queries can name
+    #[arg(long, value_name = "ID", default_value = "default_")]
+    service_id: String,
+    /// A property as with SET, such as milena.sql.query.max.rows=100; may be given several times
+    #[arg(long = "set", value_name = "KEY=VALUE")]
+    properties: Vec<String>,
+    /// A variable as with DEFINE; may be given several times
+    #[arg(long, short = 'd', value_name = "NAME=VALUE")]
+    define: Vec<String>,
+}
+
+fn text_of(bytes: Vec<u8>, name: &str) -> Result<String, Problem> {
+    let text = String::from_utf8(bytes).map_err(|_| format!("{name} is not UTF-8"))?;
+    Ok(text.trim_start_matches('\u{feff}').to_owned())
+}
+
+fn read(file: &str) -> Result<String, Problem> {
+    text_of(sources::read(file).map_err(|error| format!("{file}: {error}"))?, file)
+}
+
+impl Sql {
+    fn shell(&self, runtime: &Runtime) -> Result<Shell, Problem> {
+        let mut settings = Settings::default();
+        settings.set("ksql.service.id", &self.service_id).map_err(|error| error.to_string())?;
+        settings.registry = Some(self.registry.parse().map_err(|error| format!("--registry: {error}"))?);
+        let server = self
+            .server
+            .as_deref()
+            .unwrap_or(DEFAULT_SERVER)
+            .parse()
+            .map_err(|it| format!("--server: {it}"))?;
+        let bootstrap = match (self.bootstrap.is_empty(), &self.server) {
+            (true, Some(_)) => None,
+            (true, None) => Some(vec![HostPort { host: "127.0.0.1".to_owned(), port: 9092 }]),
+            (false, _) => Some(self.bootstrap.clone()),
+        };
+        let mut shell =
+            Shell::new(runtime, bootstrap, server, &settings).map_err(|error| error.to_string())?;
+        for text in &self.properties {
+            let (key, value) = text.split_once('=').ok_or("--set needs KEY=VALUE")?;
+            shell.session.set(key, value).map_err(|error| error.to_string())?;
+        }
+        for text in &self.define {
+            let (name, value) = text.split_once('=').ok_or("--define needs NAME=VALUE")?;
+            shell.session.define(name, value);
+        }
+        Ok(shell)
+    }
+}
+
+struct Runner {
+    shell: Shell,
+    printer: Printer,
+    signals: ShutdownSignals,
+}
+
+impl Runner {
+    /// Returns the path of a script to run. SIGINT cancels the statement.
+    async fn statement(&mut self, text: &str) -> Result<Option<String>, Problem> {
+        let (sender, mut events) = mpsc::channel::<Event>(2);
+        let (shell, printer) = (&mut self.shell, &mut self.printer);
+        let mut running = std::pin::pin!(shell.run(text, &sender));
+        let outcome = loop {
+            select! {
+                _ = self.signals.next() => break Err("cancelled".to_owned()),
+                Some(event) = events.recv() => if !printer.print(event) { break Ok(None) },
+                outcome = &mut running => break outcome.map_err(|error| error.to_string()),
+                // rows of a push query must not wait for more
+                () = printer.runtime.sleep(print::PATIENCE), if printer.is_holding_rows() => {
+                    printer.flush();
+                }
+            }
+        };
+        while let Ok(event) = events.try_recv() {
+            printer.print(event);
+        }
+        printer.end();
+        outcome
+    }
+
+    async fn script(&mut self, script: &str, file: Option<&str>, depth: usize) -> Result<(), Problem> {
+        let within = |problem: String| file.map_or(problem.clone(), |file| format!("{file}: {problem}"));
+        for (line, text) in statements(script).map_err(|error| within(error.to_string()))? {
+            let problem = |problem| within(print::moved(problem, line, script, text));
+            match self.statement(text).await.map_err(problem)? {
+                Some(_) if depth >= SCRIPT_DEPTH_MAX => {
+                    return Err(format!("scripts run each other more than {depth} levels deep"));
+                }
+                Some(path) => Box::pin(self.script(&read(&path)?, Some(&path), depth + 1)).await?,
+                None if self.printer.is_closed => break,
+                None => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads statements from a terminal. Ctrl-C drops what is typed; `exit` or Ctrl-D ends it.
+    async fn prompt(&mut self) {
+        let (sender, mut lines) = mpsc::channel(1);
+        std::thread::spawn(move || {
+            io::stdin().lines().map_while(Result::ok).try_for_each(|line| sender.blocking_send(line))
+        });
+        let mut text = String::new();
+        while output::bytes(&[if text.is_empty() { b"sql> " } else { b"   > " }]) && output::flush() {
+            let line = select! {
+                _ = self.signals.next() => {
+                    text.clear();
+                    output::line("");
+                    continue;
+                }
+                line = lines.recv() => line,
+            };
+            let is_exit = |line: &String| {
+                ["exit", "quit"].contains(&line.trim().trim_end_matches(';').to_lowercase().as_str())
+            };
+            let Some(line) = line.filter(|line| !(text.is_empty() && is_exit(line))) else { return };
+            text = format!("{text}{line}\n").trim_start().to_owned();
+            if Shell::is_complete(&text) {
+                self.script(&std::mem::take(&mut text), None, 0).await.unwrap_or_else(output::problem);
+            }
+        }
+    }
+}
+
+/// A line that starts with `--@test:` begins another test, with nothing defined. `--@expected.message:` names its error.
+fn test(runtime: &Runtime, file: &str) -> Result<(), Problem> {
+    let (script, mut tests) = (read(file)?, vec![(file, None, String::new())]);
+    for (number, line) in script.lines().enumerate() {
+        if let Some(name) = line.strip_prefix("--@test:") {
+            tests.push((name.trim(), None, "\n".repeat(number)));
+        }
+        let Some((_, expected, text)) = tests.last_mut() else { continue };
+        *expected = line.strip_prefix("--@expected.message:").map(str::trim).or(*expected);
+        *text += &format!("{line}\n");
+    }
+    let mut failed = 0;
+    for (name, expected, text) in
+        tests.iter().filter(|(.., text)| !statements(text).is_ok_and(|all| all.is_empty()))
+    {
+        let verdict = match (Sandbox::new(runtime, runtime.clock.wall().get()).run(text), expected) {
+            (Err(error), _) if !expected.is_some_and(|part| error.to_string().contains(part)) => {
+                format!("FAILED {name}: {error}")
+            }
+            (Ok(_), Some(part)) => format!("FAILED {name}: expected an error with {part:?}"),
+            _ => format!("passed {name}"),
+        };
+        failed += usize::from(verdict.starts_with("FAILED"));
+        output::line(output::printable(&verdict));
+    }
+    if failed == 0 { Ok(()) } else { Err(format!("failed tests: {failed}")) }
+}
+
+/// Runs the statements up to the first that fails.
+pub async fn run(host: &Host, asked: Sql) -> Result<(), Problem> {
+    let runtime = host.runtime();
+    let script = match (&asked.text, &asked.file, &asked.test) {
+        (.., Some(file)) => return test(&runtime, file),
+        (Some(text), ..) => Some(text.clone()),
+        (_, Some(file), _) => Some(read(file)?),
+        _ if io::stdin().is_terminal() => None,
+        _ => {
+            // one byte more, so that the parser refuses a longer script
+            let mut bytes = Vec::new();
+            io::stdin()
+                .take(SCRIPT_BYTES_MAX + 1)
+                .read_to_end(&mut bytes)
+                .map_err(|it| format!("standard input: {it}"))?;
+            Some(text_of(bytes, "standard input")?)
+        }
+    };
+    let signals = host.shutdown_signal().map_err(|error| format!("cannot wait for signals: {error}"))?;
+    let printer = Printer::new(&runtime, if asked.json { Format::Json } else { asked.format });
+    let mut runner = Runner { shell: asked.shell(&runtime)?, printer, signals };
+    match script {
+        Some(script) => runner.script(&script, asked.file.as_deref(), 0).await,
+        None => {
+            runner.prompt().await;
+            Ok(())
+        }
+    }
+}

@@ -1,0 +1,49 @@
+//! `milena streams`: resets a stream processing application.
+
+use clap::{Args, Subcommand};
+use milena_runtime::Runtime;
+use milena_streams::Reset;
+
+use super::{Bootstrap, Problem};
+use crate::output;
+
+/// Reset a stream processing application.
+#[derive(Args)]
+pub struct Streams {
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(Subcommand)]
+enum Action {
+    /// Make a stopped application process all its input again, with empty stores
+    #[command(after_help = "Examples:
+  milena streams reset word-count              shows what would change
+  milena streams reset word-count --execute")]
+    Reset {
+        /// The application id
+        application: String,
+        /// Delete the internal topics and commit the offsets. Without this, they are only shown
+        #[arg(long)]
+        execute: bool,
+        #[command(flatten)]
+        bootstrap: Bootstrap,
+    },
+}
+
+/// Runs the command.
+pub async fn run(runtime: &Runtime, streams: Streams) -> Result<(), Problem> {
+    let Action::Reset { application, execute, bootstrap } = streams.action;
+    let client = bootstrap.client(runtime);
+    let reset = Reset::plan(&client, &application).await.map_err(|error| error.to_string())?;
+    let deleted = reset.internal_topics.iter().map(|topic| vec![topic.to_string(), "delete".to_owned()]);
+    let moved = reset.offsets.iter().map(|(at, start)| {
+        vec![format!("{}:{}", at.topic, at.partition), format!("read from offset {}", start.offset)]
+    });
+    output::table(&["TOPIC", "CHANGE"], &Vec::from_iter(deleted.chain(moved)));
+    if execute {
+        return reset.apply(&client).await.map_err(|error| error.to_string());
+    }
+    output::problem("nothing was changed: use --execute to reset the application");
+    Ok(())
+}
