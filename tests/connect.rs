@@ -6,6 +6,7 @@
 mod support;
 
 use std::fs;
+use std::path::Path;
 
 use serde_json::{Value, json};
 use support::cluster::wait_for;
@@ -18,20 +19,28 @@ fn run(arguments: &[&str]) -> Result<String, String> {
     if output.status.success() { Ok(text) } else { Err(text) }
 }
 
+fn start(folder: &Path) -> Server {
+    let (file, provider) =
+        (folder.join("worker.properties"), "org.apache.kafka.common.config.provider.DirectoryConfigProvider");
+    fs::write(
+        &file,
+        format!("offset.storage.partitions=2\nconfig.providers=dir\nconfig.providers.dir.class={provider}"),
+    )
+    .unwrap();
+    let flags = [
+        &format!("--set=milena.connect.config={}", file.display()),
+        "--set=http.listeners=connect://127.0.0.1:0",
+        "--set=group.initial.rebalance.delay.ms=0",
+    ];
+    Server::start(&folder.join("data"), ANY_PORT, &flags)
+}
+
 #[test]
 fn lines_go_through_a_topic_and_bad_ones_to_dead_letters() {
     let scratch = Scratch::new("connect");
     let path = |name: &str| scratch.path().join(name).to_str().unwrap().to_owned();
     let write = |name: &str, text: String| fs::write(path(name), text).map(|()| path(name)).unwrap();
-    let provider = "org.apache.kafka.common.config.provider.DirectoryConfigProvider";
-    let worker =
-        format!("offset.storage.partitions=2\nconfig.providers=dir\nconfig.providers.dir.class={provider}");
-    let flags = [
-        &format!("--set=milena.connect.config={}", write("worker.properties", worker)),
-        "--set=http.listeners=connect://127.0.0.1:0",
-        "--set=group.initial.rebalance.delay.ms=0",
-    ];
-    let mut server = Server::start(&scratch.path().join("data"), ANY_PORT, &flags);
+    let mut server = start(scratch.path());
     let url = server.wait_for("connect at ").rsplit(' ').next().unwrap().to_owned();
     let connector = |arguments: &[&str]| run(&[&["connector", "--connect", &url], arguments].concat());
     let json_of =

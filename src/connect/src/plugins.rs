@@ -5,20 +5,27 @@ use std::collections::BTreeSet;
 use milena_connect_api::{Config, Open, Plugin};
 
 use crate::assignment::TaskId;
+use crate::settings::DISABLED;
 use crate::store::configs::{Configs, Connector, Target};
 
 /// The most tasks of all connectors together. An assignment lists them, and must fit into one record.
 pub(crate) const TASKS_MAX: usize = 1000;
 
+#[derive(Clone)]
 pub(crate) struct Plugins(pub Vec<Plugin>);
 
 impl Plugins {
-    /// The first one with this full name, part after the last dot, or that part without `Connector`.
+    /// Fails for an unknown name in `disabled`, since a misspelt one would leave its class on.
+    pub fn without(mut all: Vec<Plugin>, disabled: &[&str]) -> Result<Plugins, String> {
+        if let Some(name) = disabled.iter().find(|name| !all.iter().any(|plugin| is_named(plugin, name))) {
+            return Err(format!("{DISABLED}: there is no connector class {name}"));
+        }
+        all.retain(|plugin| !disabled.iter().any(|name| is_named(plugin, name)));
+        Ok(Plugins(all))
+    }
+
     pub fn find(&self, name: &str) -> Option<&Plugin> {
-        self.0.iter().find(|plugin| {
-            let simple = plugin.class.rsplit('.').next().unwrap_or_default();
-            plugin.class == name || simple == name || simple.strip_suffix("Connector") == Some(name)
-        })
+        self.0.iter().find(|plugin| is_named(plugin, name))
     }
 
     /// The plugin of a connector, or why there is none.
@@ -56,6 +63,12 @@ impl Plugins {
         };
         configs.connectors.iter().flat_map(of_connector).collect()
     }
+}
+
+/// By its full name, the part after the last dot, or that part without `Connector`.
+fn is_named(plugin: &Plugin, name: &str) -> bool {
+    let simple = plugin.class.rsplit('.').next().unwrap_or_default();
+    plugin.class == name || simple == name || simple.strip_suffix("Connector") == Some(name)
 }
 
 pub(crate) fn kind(plugin: &Plugin) -> &'static str {

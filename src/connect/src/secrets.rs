@@ -79,7 +79,9 @@ impl Providers {
                 match self.value(variable) {
                     Ok(Some(found)) => {
                         resolved.push_str(&found);
-                        secrets.push((found.trim().to_owned(), variable.to_owned()));
+                        // a message may show one item of a list
+                        let parts = found.split(',').chain([found.as_str()]);
+                        secrets.extend(parts.map(|part| (part.trim().to_owned(), variable.to_owned())));
                     }
                     Ok(None) => resolved.push_str(variable),
                     Err(reason) => {

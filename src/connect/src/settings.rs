@@ -13,6 +13,9 @@ use crate::secrets::{NoSources, Providers};
 
 const JSON: &str = "org.apache.kafka.connect.json.JsonConverter";
 
+/// The connector classes that a worker does not offer.
+pub(crate) const DISABLED: &str = "milena.disabled.connectors";
+
 const fn key(name: &'static str, kind: KeyType) -> Key {
     Key::optional(name, kind, "")
 }
@@ -47,6 +50,7 @@ const KEYS: &[Key] = &[
     key("topic.tracking.allow.reset", KeyType::Boolean).or("true"),
     key("connector.client.config.override.policy", KeyType::String).one_of(&["All", "None"]).or("All"),
     key("config.providers", KeyType::List),
+    key(DISABLED, KeyType::List),
 ];
 
 /// Keys below these belong to converters, providers, topics and the HTTP server.

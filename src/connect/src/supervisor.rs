@@ -51,7 +51,7 @@ fn step(worker: &Arc<Inner>) -> bool {
         }
         for (id, connector) in wanted.into_iter().filter(|_| is_current && !*is_stopping) {
             if !running.contains_key(id) {
-                let (stop, Connector { version, target, .. }) = (Arc::new(Stop::default()), &connector);
+                let (stop, Connector { version, target, .. }) = (Stop::new(&worker.runtime), &connector);
                 running
                     .insert(id.clone(), Running { version: *version, target: *target, stop: stop.clone() });
                 reports.add(id, &worker.id);

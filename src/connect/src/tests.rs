@@ -98,15 +98,23 @@ fn validation_names_each_wrong_key() {
 }
 
 #[test]
+fn a_disabled_class_is_not_found_under_any_name() {
+    let left = Plugins::without(plugins().0, &["In"]).unwrap();
+    assert!(left.find("a.InConnector").is_none() && left.find("Out").is_some());
+    assert!(Plugins::without(plugins().0, &["Inn"]).is_err());
+}
+
+#[test]
 fn provided_values_reach_the_task_but_no_message() {
-    let text = "connector.class=In\nport=x${env:SECRET}\nroute=${topic}-${other:a}\nuser=${env:UNSET}";
+    let text = "connector.class=In\nport=x${env:SECRET}\nroute=${topic}-${other:a}\nuser=${env:UNSET}\n\
+        transforms=${env:SECRET}";
     let resolved = worker("").unwrap().providers.resolve(&config(text)).config;
     assert_eq!(
         (resolved.get("port"), resolved.get("route")),
         (Some("xhunter2"), Some("${topic}-${other:a}"))
     );
     let (keys, messages) = problems("", text);
-    assert_eq!(keys, ["user", "port"]);
+    assert_eq!(keys, ["user", "port", "transforms.${env:SECRET}.type"]);
     assert!(messages.contains("Invalid value x${env:SECRET}") && !messages.contains("hunter2"), "{messages}");
 }
 

@@ -83,6 +83,12 @@ pub(crate) fn problems(worker: &WorkerConfig, plugin: &Plugin, resolved: &Resolv
         Open::Sink(_) => sink(&config),
     });
     for problem in &mut problems {
+        // a list of aliases makes keys of its items
+        if ["transforms.", "predicates."].iter().any(|prefix| problem.key.starts_with(prefix))
+            && !config.0.contains_key(&problem.key)
+        {
+            problem.key = resolved.secrets.hide(&problem.key);
+        }
         problem.message = resolved.secrets.hide(&problem.message);
     }
     problems

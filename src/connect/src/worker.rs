@@ -17,7 +17,7 @@ use crate::group::Membership;
 use crate::plugins::Plugins;
 use crate::reporter::Reports;
 use crate::rest::Api;
-use crate::settings::{StartError, StorageTopic, WorkerConfig};
+use crate::settings::{DISABLED, StartError, StorageTopic, WorkerConfig};
 use crate::store::Store;
 use crate::store::configs::Configs;
 use crate::store::offsets::SourceOffsets;
@@ -75,7 +75,8 @@ impl Worker {
         config: WorkerConfig,
         plugins: Vec<Plugin>,
     ) -> std::result::Result<Worker, StartError> {
-        let (api, mut servers) = (Arc::new(Api::default()), Vec::new());
+        let plugins = Plugins::without(plugins, &config.values.list(DISABLED)).map_err(StartError)?;
+        let (api, mut servers) = (Arc::new(Api(runtime.shared(None))), Vec::new());
         for at in &config.listeners {
             let server = Server::start(runtime, at, &config.http, api.clone()).await;
             servers.push(server.map_err(|error| StartError(error.to_string()))?);
@@ -94,7 +95,7 @@ impl Worker {
             }
             runtime.sleep(RETRY_INTERVAL).await;
         };
-        api.serve(inner.clone());
+        api.0.with_now(|worker| *worker = Some(inner.clone()));
         runtime.spawn(Lane::Data, "connect supervisor", supervisor::run(inner.clone()));
         // heartbeats must not wait for busy tasks
         let membership = Some(runtime.spawn(Lane::Control, "connect membership", group::run(inner.clone())));
@@ -154,7 +155,7 @@ pub(crate) fn client(runtime: &Runtime, config: &WorkerConfig, lane: Lane) -> Cl
 }
 
 impl Inner {
-    async fn load(runtime: &Runtime, config: &WorkerConfig, plugins: &[Plugin], id: &str) -> Result<Inner> {
+    async fn load(runtime: &Runtime, config: &WorkerConfig, plugins: &Plugins, id: &str) -> Result<Inner> {
         let client = client(runtime, config, Lane::Data);
         let configs = Store::open(runtime, &client, &config.configs).await?;
         if configs.partitions().len() != 1 {
@@ -166,7 +167,7 @@ impl Inner {
         Ok(Inner {
             runtime: runtime.clone(),
             config: config.clone(),
-            plugins: Plugins(plugins.to_vec()),
+            plugins: plugins.clone(),
             client,
             id: id.to_owned(),
             configs,

@@ -5,12 +5,12 @@ mod offsets;
 mod plugins;
 mod status;
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use milena_connect_api::Error;
 use milena_http::{Request, Response, Service, StatusCode, Target, encode, header, response};
-use milena_runtime::BoxFuture;
+use milena_runtime::{BoxFuture, Shared};
 use serde_json::{Value as Json, json};
 
 use crate::failure::Failure;
@@ -54,19 +54,15 @@ fn parse(body: &[u8]) -> Result<Json, Refusal> {
 }
 
 /// The service. It has a worker once that has read its configurations.
-#[derive(Default)]
-pub(crate) struct Api(OnceLock<Arc<Inner>>);
+pub(crate) struct Api(pub Shared<Option<Arc<Inner>>>);
 
 impl Api {
-    pub fn serve(&self, worker: Arc<Inner>) {
-        self.0.get_or_init(|| worker);
-    }
-
     async fn answer(&self, request: &Request) -> Answer {
         let target = request.uri().path_and_query().and_then(|target| Target::parse(target.as_str()));
         let target = target.ok_or_else(|| bad_request("The path is not UTF-8"))?;
-        match (self.0.get(), request.method().as_str(), &target.segments()[..]) {
-            (worker, "GET", ["health"]) => Ok(health(worker.map(|worker| &**worker))),
+        let worker = self.0.with_now(|worker| worker.clone());
+        match (worker.as_deref(), request.method().as_str(), &target.segments()[..]) {
+            (worker, "GET", ["health"]) => Ok(health(worker)),
             (Some(worker), method, _) => route(worker, method, &target, request.body()).await,
             (None, ..) => {
                 Err(Refusal(StatusCode::SERVICE_UNAVAILABLE, "Worker is still starting up.".to_owned()))

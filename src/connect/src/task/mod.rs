@@ -7,7 +7,6 @@ mod sink;
 mod source;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use milena_client::{Client, ClientConfig, TopicName};
@@ -28,20 +27,23 @@ const DEFAULT_DELAY_MAX_MS: u64 = 60_000;
 const STABLE: Duration = Duration::from_secs(10);
 
 /// The request to a task to end.
-#[derive(Default)]
 pub(crate) struct Stop {
-    is_requested: AtomicBool,
+    is_requested: Shared<bool>,
     signal: Signal,
 }
 
 impl Stop {
+    pub fn new(runtime: &Runtime) -> Arc<Stop> {
+        Arc::new(Stop { is_requested: runtime.shared(false), signal: Signal::new() })
+    }
+
     pub fn request(&self) {
-        self.is_requested.store(true, Ordering::SeqCst);
+        self.is_requested.with_now(|flag| *flag = true);
         self.signal.raise();
     }
 
     fn is_requested(&self) -> bool {
-        self.is_requested.load(Ordering::SeqCst)
+        self.is_requested.with_now(|flag| *flag)
     }
 
     async fn requested(&self) {
@@ -65,13 +67,14 @@ pub(crate) struct Task {
     stop: Arc<Stop>,
     secrets: Shared<Secrets>,
     /// Whether offsets were committed since the last failure.
-    has_progressed: AtomicBool,
+    has_progressed: Shared<bool>,
 }
 
 impl Task {
     pub fn new(worker: Arc<Inner>, id: TaskId, connector: Connector, stop: Arc<Stop>) -> Task {
-        let secrets = worker.runtime.shared(Secrets::default());
-        Task { worker, id, connector, stop, secrets, has_progressed: AtomicBool::new(false) }
+        let (secrets, has_progressed) =
+            (worker.runtime.shared(Secrets::default()), worker.runtime.shared(false));
+        Task { worker, id, connector, stop, secrets, has_progressed }
     }
 
     /// Returns only after the request to stop, and at most `task.shutdown.graceful.timeout.ms` later.
@@ -106,7 +109,7 @@ impl Task {
                 }
             };
             let was_stable = self.runtime().clock.now().since(started) > STABLE;
-            if self.has_progressed.swap(false, Ordering::SeqCst) || was_stable {
+            if self.has_progressed.with_now(std::mem::take) || was_stable {
                 failures = 0;
             }
             failures += 1;
@@ -193,7 +196,7 @@ impl Task {
     }
 
     fn progressed(&self) {
-        self.has_progressed.store(true, Ordering::SeqCst);
+        self.has_progressed.with_now(|flag| *flag = true);
     }
 
     fn log(&self, message: &str) {

@@ -1,11 +1,12 @@
 //! A sink task: a member of the connector's consumer group that commits offsets after the sink has flushed.
 
 use std::future::pending;
+use std::mem::take;
 use std::sync::Arc;
 use std::time::Duration;
 
 use milena_client::{Consumer, ConsumerConfig, ConsumerEvent, Record, RecordBatch};
-use milena_connect_api::{Config, Context, Error, Opening, Origin, Result, Sink, SinkRecord};
+use milena_connect_api::{Config, Context, Error, Opening, Origin, Result, Sink, SinkRecord, Value};
 use milena_runtime::select;
 use milena_types::Instant;
 
@@ -17,6 +18,8 @@ use crate::topic_creation::whole_match;
 
 /// A sink is flushed when no record has come for this long.
 const IDLE: Duration = Duration::from_millis(50);
+/// A few bytes can decode to a large value, so the size of a fetch does not limit this.
+const PUT_BYTES_MAX: usize = 32 << 20;
 
 struct Running<'t> {
     task: &'t Task,
@@ -91,6 +94,7 @@ impl<'t> Running<'t> {
         self.task.uses(&at.topic);
         let topic: Arc<str> = at.topic.as_str().into();
         let (mut records, mut sources) = (Vec::with_capacity(raws.len()), Vec::with_capacity(raws.len()));
+        let mut bytes = 0;
         for raw in &raws {
             let origin =
                 Origin { topic: topic.clone(), partition: at.partition.get(), offset: raw.offset.get() };
@@ -98,12 +102,24 @@ impl<'t> Running<'t> {
             match decoded.and_then(|record| self.codec.transform(record, Some(&origin))) {
                 Ok(None) => {}
                 Ok(Some(record)) => {
+                    let headers = record.headers.iter().map(|header| &header.value);
+                    let parts = headers.chain([&record.key, &record.value]);
+                    bytes += parts.map(|data| memory(&data.value)).sum::<usize>();
                     records.push(SinkRecord { record, origin });
                     sources.push(raw);
                 }
                 Err(rejection) => self.reject(&origin, raw, rejection).await?,
             }
+            if bytes > PUT_BYTES_MAX {
+                self.hand_over(take(&mut records), take(&mut sources)).await?;
+                bytes = 0;
+            }
         }
+        self.hand_over(records, sources).await
+    }
+
+    /// `sources` are the same records as they were read.
+    async fn hand_over(&mut self, records: Vec<SinkRecord>, sources: Vec<&Record>) -> Result<()> {
         if records.is_empty() {
             return Ok(());
         }
@@ -140,4 +156,16 @@ impl<'t> Running<'t> {
         self.task.progressed();
         Ok(())
     }
+}
+
+/// About the bytes that `value` takes.
+fn memory(value: &Value) -> usize {
+    let inner = match value {
+        Value::String(text) => text.len(),
+        Value::Bytes(bytes) => bytes.len(),
+        Value::Array(items) | Value::Struct(items) => items.iter().map(memory).sum(),
+        Value::Map(entries) => entries.iter().map(|(key, value)| memory(key) + memory(value)).sum(),
+        _ => 0,
+    };
+    size_of::<Value>() + inner
 }
