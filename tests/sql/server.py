@@ -93,6 +93,28 @@ def rest(server):
     until("push queries after the client has left", lambda: server.ksql("SHOW QUERIES;")[0]["queries"], [])
 
 
+def queries(server, folder):
+    server.ksql(
+        "CREATE TABLE levels (k INT PRIMARY KEY, n INT) WITH (kafka_topic='levels', value_format='JSON', partitions=2);"
+        "CREATE TABLE high AS SELECT * FROM levels WHERE n > 5;"
+        "CREATE STREAM changes (k INT KEY, n INT) WITH (kafka_topic='HIGH', value_format='JSON');"
+    )
+    for level, rows in ((7, [[1, 7]]), (2, []), (9, [[1, 9]])):
+        server.ksql(f"INSERT INTO levels VALUES (1, {level});")
+        until("a pull query from the cache", lambda: server.rows("SELECT * FROM high WHERE k = 1;"), rows)
+    expect("a table has deletions", server.rows("SELECT * FROM high EMIT CHANGES LIMIT 2;"), [[1, 7], [1, None]])
+    expect("a stream has none", server.rows("SELECT * FROM changes EMIT CHANGES LIMIT 2;"), [[1, 7], [1, 9]])
+    server.ksql("CREATE STREAM probes (id INT) WITH (kafka_topic='probes', value_format='JSON', partitions=1); INSERT INTO probes VALUES (1);")
+    expect("a join with new keys", server.rows("SELECT id, n FROM probes JOIN levels ON id = k EMIT CHANGES LIMIT 1;"), [[1, 9]])
+    large = "SELECT LPAD('x', 50000, 'y'), EXPLODE(GENERATE_SERIES(1, 1000)) FROM changes EMIT CHANGES"
+    limits = ("--set", "milena.sql.query.max.memory.bytes=3000000", "--set", "auto.offset.reset=earliest")
+    expect("the limit on memory", "more than 3000000 bytes" in milena("sql", "-s", server.url, *limits, large), True)
+    with open(f"{folder}/test.sql", "w", encoding="utf-8") as file:
+        start = "CREATE STREAM s (n INT) WITH (kafka_topic='s', format='JSON');\nINSERT INTO s VALUES (1);\n"
+        file.write(f"--@test: a\n{start}ASSERT VALUES s VALUES (1);\n--@test: b\n--@expected.message: but got\n{start}ASSERT VALUES s VALUES (2);\n")
+    expect("a test file", milena("sql", "--test", f"{folder}/test.sql"), "passed a\npassed b\n")
+
+
 def stock_client(server):
     from ksql import KSQLAPI
 
@@ -133,7 +155,9 @@ with broker(sys.argv[2] if sys.argv[2:] else MILENA) as address, tempfile.Tempor
     with Companion(MILENA, "registry", address) as schemas, Companion(MILENA, "connect", address) as connect:
         urls = f"ksql.schema.registry.url={schemas.url}", f"ksql.connect.url={connect.url}"
         with Companion(MILENA, "sql-server", address, *urls) as sql:
-            for step in (lambda: statements(sql, os.path.realpath(scratch)), lambda: rest(sql), lambda: stock_client(sql)):
-                step()
+            statements(sql, os.path.realpath(scratch))
+            rest(sql)
+            queries(sql, scratch)
+            stock_client(sql)
             takeover(address, sql, urls[0])
 print("the statements, the REST API, the stock client and the takeover work")
