@@ -15,6 +15,7 @@ compile_error!(
 pub mod campaign;
 mod clock;
 pub mod command;
+pub mod connect;
 pub mod control_plane;
 pub mod disk;
 mod double;
@@ -32,6 +33,7 @@ pub mod registry;
 mod run;
 pub mod scenario;
 pub mod shrink;
+pub mod streams;
 mod task;
 mod trace;
 pub mod view;

@@ -5,13 +5,13 @@ macro_rules! say {
     ($($text:tt)*) => { $crate::command::output::print_line(format_args!($($text)*)) };
 }
 
+mod companion;
 mod control;
 mod failures;
 mod hunt;
 mod museum;
 mod oracles;
 mod output;
-mod registry;
 mod replay;
 mod run;
 mod scenario;
@@ -47,7 +47,11 @@ enum Command {
     /// Run seeds: each draws a plan, which is run and checked
     Run(run::Run),
     /// Run seeds of two Schema Registry instances on failing brokers
-    Registry(registry::Seeds),
+    Registry(companion::Seeds),
+    /// Run seeds of three Connect workers on failing brokers
+    Connect(companion::Seeds),
+    /// Run seeds of a Streams application whose instances and brokers fail
+    Streams(companion::Seeds),
     /// Run new seeds for a given time
     Hunt(hunt::Hunt),
     /// Run one plan again and show what happened
@@ -74,7 +78,9 @@ type Problem = Box<dyn std::error::Error>;
 pub fn main() -> ExitCode {
     let done = match Cli::parse().command {
         Command::Run(run) => run::run(&run),
-        Command::Registry(seeds) => Ok(registry::run(&seeds)),
+        Command::Registry(seeds) => Ok(companion::run(&seeds, crate::registry::execute)),
+        Command::Connect(seeds) => Ok(companion::run(&seeds, crate::connect::execute)),
+        Command::Streams(seeds) => Ok(companion::run(&seeds, crate::streams::execute)),
         Command::Hunt(hunt) => hunt::hunt(&hunt),
         Command::Shrink(shrink) => shrink::shrink(&shrink),
         Command::Worker => crate::campaign::serve().map(|()| true).map_err(Problem::from),

@@ -74,6 +74,11 @@ impl Shape {
         Shape { knobs: self.knobs + properties, ..self }
     }
 
+    /// Makes every node both a controller and a broker.
+    pub(crate) fn combined(self) -> Shape {
+        Shape { apart: false, ..self }
+    }
+
     fn nodes(&self) -> u16 {
         self.controllers + if self.apart { BROKERS } else { 0 }
     }

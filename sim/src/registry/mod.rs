@@ -54,7 +54,7 @@ pub async fn run_phases(world: World) -> Counts {
     let mut tasks: Vec<_> =
         (0..USERS).map(|number| machine.spawn("user", user.clone().work(number, until))).collect();
     for instance in &instances {
-        tasks.push(machine.spawn("faults", disturb(nodes.clone(), instance.clone(), until)));
+        tasks.push(machine.spawn("faults", disturb(nodes.clone(), instance.clone(), until, 6000)));
     }
     // calm times between faults let the instances compete
     let mut faults = 0;
@@ -77,7 +77,7 @@ pub async fn run_phases(world: World) -> Counts {
     counts
 }
 
-async fn until_brokers_serve(nodes: &Nodes) {
+pub(crate) async fn until_brokers_serve(nodes: &Nodes) {
     if !nodes.until_all_serve(TIMEOUT).await {
         nodes.world.fail("liveness", format!("not all nodes serve without faults: {}", nodes.last_end()));
     }
@@ -105,12 +105,12 @@ fn boot_instance(nodes: &Nodes, name: &str) -> Node {
     node
 }
 
-/// One fault of `instance` after the other. Each is repaired before the next.
-async fn disturb(nodes: Nodes, instance: Node, until: Duration) {
+/// One fault of `instance` after the other. Each is repaired up to `calm_ms` before the next.
+pub(crate) async fn disturb(nodes: Nodes, instance: Node, until: Duration, calm_ms: u64) {
     let (world, random) = (&nodes.world, nodes.world.random(Salt::Faults));
     let some_time = |ms| Duration::from_millis(random.below(ms));
     while world.now() < until {
-        world.sleep(some_time(6000)).await;
+        world.sleep(some_time(calm_ms)).await;
         let broker = world.node(&random.pick(&nodes.brokers()).clone());
         match random.below(6) {
             0 | 1 => {

@@ -1,8 +1,9 @@
-//! `sim registry`: runs seeds of the Schema Registry, one after the other.
+//! `sim registry`, `sim connect` and `sim streams`: run seeds of a companion, one after the other.
 
 use clap::Args;
 
-use crate::registry::{Counts, execute};
+use crate::RunResult;
+use crate::registry::Counts;
 
 #[derive(Args)]
 pub(super) struct Seeds {
@@ -15,7 +16,7 @@ pub(super) struct Seeds {
 }
 
 /// Returns whether all seeds passed.
-pub(super) fn run(asked: &Seeds) -> bool {
+pub(super) fn run(asked: &Seeds, execute: fn(u64) -> RunResult<Counts>) -> bool {
     let (mut sum, mut failed) = (Counts::new(), 0_u64);
     for seed in (0..asked.seeds).map(|number| asked.from.wrapping_add(number)) {
         let result = execute(seed);
