@@ -21,8 +21,9 @@ const EXPENSIVE: Ratio = Ratio::new(1, 20);
 
 /// The site that is a fault. With a short session, lost heartbeats move coordinators faster than a group rebalances.
 pub(crate) const HEARTBEAT_LEFT_OUT: &str = "heartbeat: one is left out";
-/// The site that makes a producer send a batch again.
-pub(crate) const PRODUCE_TIMED_OUT: &str = "produce: no time to wait";
+/// The sites that cost a client up to half a second: for a retry, or for a follower's next fetch.
+pub(crate) const DELAYING: [&str; 2] =
+    ["produce: no time to wait", "fetcher: the next request does not wait for the disk"];
 /// The mark of a leader that appends a new set of voters.
 pub(crate) const VOTERS_CHANGE: &str = "quorum: the voter set changes";
 /// The mark of a follower that truncates its metadata log.
@@ -142,7 +143,8 @@ mod tests {
     fn sites_and_marks_that_are_named_here_exist() {
         for (name, source) in [
             (HEARTBEAT_LEFT_OUT, include_str!("../../src/broker/src/lifecycle.rs")),
-            (PRODUCE_TIMED_OUT, include_str!("../../src/broker/src/handler/produce.rs")),
+            (DELAYING[0], include_str!("../../src/broker/src/handler/produce.rs")),
+            (DELAYING[1], include_str!("../../src/broker/src/replication/fetcher.rs")),
             (VOTERS_CHANGE, include_str!("../../src/quorum/src/change.rs")),
             (TRUNCATION, include_str!("../../src/quorum/src/fetch/take.rs")),
         ] {

@@ -1,4 +1,4 @@
-//! Runs every plan in `scenarios/found`: plans that once failed. The first line of each says how.
+//! Runs every plan in `scenarios/found`: plans that once failed. The first line of each says how. Also measures a stall.
 
 use std::fs;
 use std::path::Path;
@@ -18,4 +18,20 @@ fn plans_that_once_failed_pass() {
         found += 1;
     }
     assert!(found > 0, "{} is empty", folder.display());
+}
+
+#[test]
+fn a_clean_stop_stalls_records_briefly_and_a_pause_until_the_failover() {
+    let longest_ms = |fault: &str| {
+        let text = format!(
+            "milena-plan form=2\nworld seed=1 nodes=3 safety_ms=14000\ntopic partitions=3\n\
+             producer records=280 pause_us=100000 request_ms=500\nfault at_us=5000000 node=1 {fault}\n"
+        );
+        let outcome = execute(text.parse().expect("a plan"), &How::default());
+        assert_eq!(outcome.result.failure, None);
+        assert!(outcome.counts.did.contains_key("bounded during an outage: a record"), "{fault}");
+        outcome.counts.longest_stall.expect("records waited").span.as_millis()
+    };
+    assert!(longest_ms("kind=stop down_us=8000000") < 1_000);
+    assert!((2_000..8_000).contains(&longest_ms("kind=pause us=8000000")));
 }

@@ -49,6 +49,7 @@ fn a_browser_searches_and_shows_causes() {
         "{}",
         tail(&loaded)
     );
+    assert!(loaded.contains(r#"<span id="stall">longest stall: a "#), "{}", tail(&loaded));
     assert!(!loaded.contains("<title>broken out"), "a plan is shown as text");
     // the third acknowledgement, found by searching for its kind
     let wanted =

@@ -391,9 +391,12 @@ impl Cluster {
             metalog: node.metalog().clone(),
             stop: stop.clone(),
         };
-        let (cluster, process) = (self.clone(), (self.node.name(), incarnation));
-        let report = move |seen: &Observation| cluster.observe(seen);
-        self.agreement.follow(&self.world, &runtime, &running.metalog, process, report);
+        // beyond the promises a single node may lose its metadata log, and write another one
+        if self.plan.nodes > 1 || self.plan.is_within_promises() {
+            let (cluster, process) = (self.clone(), (self.node.name(), incarnation));
+            let report = move |seen: &Observation| cluster.observe(seen);
+            self.agreement.follow(&self.world, &runtime, &running.metalog, process, report);
+        }
         self.member(|member| member.running = Some(running));
         self.world.note("serves", incarnation);
         let reason = select! {

@@ -9,7 +9,7 @@ use milena_types::NodeId;
 
 use super::{Cluster, RunContext};
 use crate::fault::impact::RETRANSMISSION;
-use crate::hook::{HEARTBEAT_LEFT_OUT, PRODUCE_TIMED_OUT};
+use crate::hook::{DELAYING, HEARTBEAT_LEFT_OUT};
 use crate::oracle::core::{Broken, core, must_take_records};
 use crate::oracle::disruptions::Scope;
 use crate::oracle::{Observation, OfVoter};
@@ -45,8 +45,9 @@ struct Sample {
     nodes: Vec<NodeState>,
     /// The blocked links between nodes.
     cut: BTreeSet<(usize, usize)>,
+    /// How often the `buggify!` sites have fired that cost time.
     lost_heartbeats: u64,
-    timed_out: u64,
+    delays: u64,
 }
 
 impl Sample {
@@ -68,9 +69,9 @@ impl Sample {
         let links = all.clone().flat_map(|from| all.clone().map(move |to| (from, to)));
         let cut =
             links.filter(|(from, to)| world.is_blocked(&members[*from].node, &members[*to].node)).collect();
-        let [lost_heartbeats, timed_out] =
-            [HEARTBEAT_LEFT_OUT, PRODUCE_TIMED_OUT].map(|site| world.lock().marks.fired(site));
-        Sample { nodes: members.iter().map(state).collect(), cut, lost_heartbeats, timed_out }
+        let fired = |site: &str| world.lock().marks.fired(site);
+        let (lost_heartbeats, delays) = (fired(HEARTBEAT_LEFT_OUT), DELAYING.map(fired).iter().sum());
+        Sample { nodes: members.iter().map(state).collect(), cut, lost_heartbeats, delays }
     }
 
     /// Whether a link is blocked between two nodes that both reach a third, so that the controller may fence neither.
@@ -142,7 +143,7 @@ impl Watch {
         if now.lost_heartbeats != before.lost_heartbeats || now.fewest_voters() != before.fewest_voters() {
             context.disrupt(Scope::All, failover);
         }
-        if now.timed_out != before.timed_out {
+        if now.delays != before.delays {
             context.disrupt(Scope::All, INTERVAL);
         }
         if now.cut != before.cut {
@@ -175,8 +176,8 @@ impl Watch {
         if let Some(scope) = unserved {
             context.disrupt(scope, context.failover());
         }
-        if !has_topics {
-            context.disrupt(Scope::All, HANDOVER);
+        if has_topics {
+            context.stalls.begin(context.cluster.world.now());
         }
         // a coordinator cannot write markers to a leader that it does not reach
         if !has_coordinators || now.has_partial_cut() {
@@ -217,9 +218,11 @@ impl Watch {
 
     fn report_lone_leaders(&mut self, before: &Sample, now: &Sample) {
         let time = self.context.cluster.world.now();
+        let has_started =
+            before.nodes.iter().zip(&now.nodes).any(|(old, new)| old.incarnation != new.incarnation);
         for (index, member) in self.members.iter().enumerate() {
             // fetches that were under way may still arrive, and a node that waits for its disk resigns later
-            if !now.leads_alone(index) || now.nodes != before.nodes || self.context.stalls.is_slow(time) {
+            if !now.leads_alone(index) || has_started || self.context.stalls.is_slow(time) {
                 self.alone.remove(&index);
                 continue;
             }

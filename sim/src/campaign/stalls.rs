@@ -24,6 +24,8 @@ pub(crate) struct Stalls(Arc<Mutex<State>>);
 #[derive(Default)]
 struct State {
     disruptions: Disruptions,
+    /// When the plan's topics were there. Waiting for the first start of the cluster is no stall.
+    began: Option<Duration>,
     /// The nodes whose disks may fail.
     failing: BTreeSet<usize>,
     /// The client machines that are broken forever.
@@ -46,6 +48,11 @@ impl Stalls {
 
     pub(super) fn failing_nodes(&self) -> BTreeSet<usize> {
         self.lock().failing.clone()
+    }
+
+    /// Begins the measurement, unless it has begun.
+    pub(super) fn begin(&self, now: Duration) {
+        self.lock().began.get_or_insert(now);
     }
 
     pub(super) fn set_outage(&self, has_outage: bool) {
@@ -108,8 +115,9 @@ impl RunContext {
     /// Reports that a client on `machine` has waited for `what` from `from` until now. `timeout` is its time limit for a
     /// request.
     pub(crate) fn waited(&self, machine: &Node, what: Awaited, from: Duration, timeout: Duration) {
-        let wait = Wait { what, machine: machine.index(), timeout, from, to: self.cluster.world.now() };
         let mut state = self.stalls.lock();
+        let Some(from) = state.began.map(|began| began.max(from)) else { return };
+        let wait = Wait { what, machine: machine.index(), timeout, from, to: self.cluster.world.now() };
         let counter = match what {
             Awaited::Record(_) => "bounded during an outage: a record",
             Awaited::Commit => "bounded during an outage: a commit",

@@ -32,10 +32,10 @@ pub(super) fn begin(nodes: &Nodes, known: &KnownState, controllers: u16, patienc
             let is_removed = operator.raise().await && operator.remove(id, 1).await;
             world.sleep(random.span(Duration::ZERO, PAUSE)).await;
             if is_removed {
-                if runtime.timeout(patience, operator.add(id)).await.is_err() {
+                let Ok(is_added) = runtime.timeout(patience, operator.add(id)).await else {
                     return world.fail("liveness", format!("node {id} cannot become a voter again"));
-                }
-                known.count(|counts| counts.voter_changes += 1);
+                };
+                known.count(|counts| counts.voter_changes += u64::from(is_added));
             }
         }
     })

@@ -31,9 +31,9 @@ pub(super) const FAMILY: Family = Family {
         for after in AFTER {
             let at = if *after == "voters" { 0 } else { schedule.moment() / 2 };
             let how = HOW[schedule.random.below(HOW.len() as u64) as usize];
-            // a cut lasts until the others have elected a leader
+            // a cut lasts until the others have elected a leader, and often until the old one must have resigned
             let us = if how.starts_with("cut") {
-                schedule.random.between(2_000_000, 6_000_000)
+                schedule.random.between(2_000_000, 9_000_000)
             } else {
                 schedule.span(1_000, 200_000)
             };

@@ -33,7 +33,7 @@ pub struct Counts {
     pub epochs: u64,
     /// How often a client got the list of topics.
     pub topics_shown: u64,
-    /// The longest wait of a client whose machine is not broken forever.
+    /// The longest wait of a client whose machine is not broken forever, after the topics were created.
     pub longest_stall: Option<Stall>,
     /// The wait with the longest part that no fault explains.
     pub least_explained: Option<Stall>,

@@ -22,7 +22,8 @@ pub(super) fn with_long_outages(mut plan: Plan) -> Plan {
         return plan;
     }
     let random = &mut Stream::new(plan.seed, Salt::Faults, "outages");
-    plan.faults = [2_000_000, 17_000_000].map(|from_us| outage(random, from_us, plan.nodes)).into();
+    // the first election has ended before
+    plan.faults = [4_000_000, 18_000_000].map(|from_us| outage(random, from_us, plan.nodes)).into();
     plan.buggify = false;
     // after these no node can be spared
     plan.acts.retain(|act| act.kind != VOTERS && act.kind != REASSIGN);
@@ -41,7 +42,7 @@ pub(super) fn with_long_outages(mut plan: Plan) -> Plan {
 }
 
 fn outage(random: &mut Stream, from_us: u64, nodes: u16) -> Fault {
-    let (at_us, us) = (from_us + random.below(1_000_000), random.between(10_000_000, 12_000_000));
+    let (at_us, us) = (from_us + random.below(1_000_000), random.between(10_000_000, 11_000_000));
     let (node, other) = (random.below(u64::from(nodes)), random.below(u64::from(nodes)));
     let cut = |other: u64, way: u64| {
         Args::new().with("us", us).with("other", other).with("way", ["both", "in", "out"][way as usize])

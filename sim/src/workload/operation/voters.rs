@@ -59,7 +59,6 @@ pub(super) const OPERATION: Operation = Operation {
             if !operator.remove(id, tries).await {
                 return;
             }
-            context.observe(&Observation::Did { what: "voters: one less" });
             runtime.sleep(Duration::from_micros(args.get("away_us").unwrap_or(0))).await;
             if operator.add(id).await {
                 context.observe(&Observation::Did { what: "voters: one more" });
@@ -116,6 +115,7 @@ impl Operator {
                 // another operator removed it, or it is the last voter
                 let Some(voter) = voter.filter(|_| reported.current_voters.len() > 1) else { return false };
                 let request = RemoveRaftVoterRequest {
+                    cluster_id: None,
                     voter_id: id,
                     voter_directory_id: voter.replica_directory_id,
                     ..Default::default()
@@ -130,12 +130,13 @@ impl Operator {
         true
     }
 
-    /// Retries as long as the run lasts, since the quorum may lose its majority at the next fault otherwise.
+    /// Retries as long as the run lasts, since the quorum may lose its majority at the next fault otherwise. Returns
+    /// whether it is known that this has changed the voters.
     pub(crate) async fn add(&self, id: i32) -> bool {
         loop {
             if let Some(reported) = self.describe().await {
                 if reported.current_voters.iter().any(|voter| voter.replica_id == id) {
-                    return true;
+                    return false;
                 }
                 let directory = reported.observers.iter().find(|one| one.replica_id == id);
                 if let Some(one) = directory {
@@ -143,7 +144,7 @@ impl Operator {
                     let code =
                         self.ask(&asked).await.and_then(|reported| ErrorCode::from_wire(reported.error_code));
                     if matches!(code, Some(ErrorCode::None | ErrorCode::DuplicateVoter)) {
-                        return true;
+                        return code == Some(ErrorCode::None);
                     }
                 }
             }
@@ -157,6 +158,8 @@ fn add(id: i32, voter_directory_id: DirectoryId) -> AddRaftVoterRequest {
     let listener =
         Listener { name: Str::from("CONTROLLER"), host, port: CONTROLLER_PORT, ..Default::default() };
     AddRaftVoterRequest {
+        // the default is an empty id, which no cluster has
+        cluster_id: None,
         timeout_ms: REQUEST.as_millis() as i32,
         voter_id: id,
         voter_directory_id,
