@@ -377,6 +377,11 @@ const SECTIONS: &[Section] = &[
         command: &["cargo", "test", "--release", "-p", "milena", "--test", "kafka_takeover"],
     },
     Section {
+        name: "security-takeover",
+        shows: "Milena and Apache Kafka serve each other's ACLs, SCRAM users, tokens and quotas, and forward to each other's controller; 100,000 ACLs change and load",
+        command: &["tests/with-milena", "tests/security/takeover.py"],
+    },
+    Section {
         name: "kafka-tools",
         shows: "the tools of Apache Kafka 4.3.1 move partitions, elect leaders, and show log directories and the quorum",
         command: &["cargo", "test", "--release", "-p", "milena", "--test", "kafka_tools"],
