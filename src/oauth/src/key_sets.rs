@@ -1,0 +1,143 @@
+//! Keeps the key set of a listener current. One task does all the loading, so no login can cause more than
+//! one request at a time, and a provider that is down leaves the last keys in place.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_runtime::{BoxFuture, Lane, Runtime, Shared, Signal, Task};
+use milena_security::sasl::{ClientError, KeySet, KeySetSettings, KeySource, SettingsError};
+use milena_types::Instant;
+
+use crate::location::Location;
+
+/// The least time between two loads that tokens with unknown keys cause.
+const UNKNOWN_KEY_PAUSE: Duration = Duration::from_secs(10);
+/// How long a login waits for such a load.
+const UNKNOWN_KEY_WAIT: Duration = Duration::from_secs(3);
+
+/// Loads a key set, and loads it again from time to time until the result is dropped. A provider that does
+/// not answer is tried for `settings.max_backoff`.
+pub async fn load_key_set(
+    runtime: &Runtime,
+    settings: KeySetSettings,
+) -> Result<Arc<dyn KeySource>, SettingsError> {
+    let location = Location::new(runtime, &settings.endpoint, None)?;
+    let wrong = |reason| SettingsError(format!("{}: {reason}", settings.endpoint.key));
+    let (deadline, mut pause) = (runtime.clock.now().after(settings.max_backoff), settings.backoff);
+    let is_web = matches!(location, Location::Web { .. });
+    let keys = loop {
+        match load(&location).await {
+            Ok(keys) => break keys,
+            Err(error) if is_web && error.is_retriable() && runtime.clock.now().after(pause) < deadline => {
+                runtime.sleep(pause).await;
+                pause = pause.saturating_mul(2);
+            }
+            Err(error) => return Err(wrong(error.to_string())),
+        }
+    };
+    if keys.is_empty() {
+        return Err(wrong(format!(
+            "{location} has no signing key of RSA with 2048 bits or more, P-256, P-384 or Ed25519"
+        )));
+    }
+    let state = runtime.shared(State { keys: Arc::new(keys), requested: 0, served: 0, last_request: None });
+    let loader =
+        Arc::new(Loader { runtime: runtime.clone(), location, settings, state, changed: Signal::new() });
+    let task = runtime.spawn(Lane::Data, "key set", loader.clone().run());
+    Ok(Arc::new(Current { loader, task }))
+}
+
+async fn load(location: &Location) -> Result<KeySet, ClientError> {
+    KeySet::parse(&location.read(None).await?)
+        .map_err(|reason| ClientError::Refused(format!("{location} {reason}")))
+}
+
+struct Loader {
+    runtime: Runtime,
+    location: Location,
+    settings: KeySetSettings,
+    state: Shared<State>,
+    changed: Signal,
+}
+
+struct State {
+    keys: Arc<KeySet>,
+    /// How many loads logins have asked for, and how many of them have ended.
+    requested: u64,
+    served: u64,
+    last_request: Option<Instant>,
+}
+
+impl Loader {
+    async fn run(self: Arc<Loader>) {
+        let KeySetSettings { refresh, backoff, max_backoff, .. } = self.settings;
+        let mut retry: Option<Duration> = None;
+        loop {
+            let wanted = self.changed.until(|| self.state.with_now(|state| state.served < state.requested));
+            // either the time is up or a login waits
+            let _ = self.runtime.timeout(retry.unwrap_or(refresh), wanted).await;
+            let requested = self.state.with_now(|state| state.requested);
+            match load(&self.location).await {
+                Ok(keys) => {
+                    retry = None;
+                    self.replace(keys);
+                }
+                Err(error) => {
+                    if retry.is_none() {
+                        tracing::warn!(%error, "the key set cannot be loaded; its last keys stay in use");
+                    }
+                    retry = Some(retry.map_or(backoff, |pause| pause.saturating_mul(2)).min(max_backoff));
+                }
+            }
+            self.state.with_now(|state| state.served = requested);
+            self.changed.raise();
+        }
+    }
+
+    fn replace(&self, keys: KeySet) {
+        let keys = Arc::new(keys);
+        if self.state.with_now(|state| std::mem::replace(&mut state.keys, keys.clone())) == keys {
+            return;
+        }
+        match keys.is_empty() {
+            true => {
+                tracing::warn!(location = %self.location, "the key set has no usable key, so every token is refused")
+            }
+            false => tracing::info!(location = %self.location, "the key set has changed"),
+        }
+    }
+}
+
+struct Current {
+    loader: Arc<Loader>,
+    task: Task,
+}
+
+impl KeySource for Current {
+    fn keys(&self) -> Arc<KeySet> {
+        self.loader.state.with_now(|state| state.keys.clone())
+    }
+
+    fn refresh(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {
+            let Loader { runtime, state, changed, .. } = &*self.loader;
+            let now = runtime.clock.now();
+            let (wanted, since) = state.with_now(|state| {
+                let last = state.last_request.filter(|last| now.since(*last) < UNKNOWN_KEY_PAUSE);
+                state.requested += u64::from(last.is_none());
+                let since = *state.last_request.insert(last.unwrap_or(now));
+                (state.requested, since)
+            });
+            changed.raise();
+            let loaded = changed.until(|| state.with_now(|state| state.served >= wanted));
+            // after the wait, the token is checked with the keys that there are
+            let _ = runtime.timeout(since.after(UNKNOWN_KEY_WAIT).since(now), loaded).await;
+        })
+    }
+}
+
+impl Drop for Current {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}

@@ -1,0 +1,11 @@
+//! Talks to the identity provider of OAUTHBEARER: key sets for listeners, and tokens for clients. The checks
+//! themselves are in `milena-security`.
+
+mod key_sets;
+mod location;
+#[cfg(test)]
+mod tests;
+mod tokens;
+
+pub use key_sets::load_key_set;
+pub use tokens::attach;

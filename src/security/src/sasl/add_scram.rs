@@ -1,0 +1,111 @@
+//! The argument of `kafka-storage format --add-scram`, such as `SCRAM-SHA-256=[name=ann,password=secret]`.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::str::FromStr;
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use milena_wire::messages::user_scram_credential_record::UserScramCredentialRecord;
+
+use super::{ScramCredential, ScramMechanism, new_salt};
+
+/// The longest name, and the longest salt.
+const MAX_BYTES: usize = 1024;
+
+/// A user for a new cluster. Errors of parsing and `Debug` show no part of a password.
+#[derive(Clone)]
+pub struct AddScram {
+    mechanism: ScramMechanism,
+    name: String,
+    salt: Option<Vec<u8>>,
+    iterations: i32,
+    password: Password,
+}
+
+#[derive(Clone)]
+enum Password {
+    Clear(String),
+    Salted(Vec<u8>),
+}
+
+impl AddScram {
+    /// The bootstrap record. Calls `random` if the argument has no salt.
+    pub fn to_record(&self, random: impl FnMut() -> u64) -> UserScramCredentialRecord {
+        let salt = self.salt.clone().map_or_else(|| new_salt(random), Into::into);
+        let credential = match &self.password {
+            Password::Clear(password) => {
+                ScramCredential::from_password(self.mechanism, password, salt, self.iterations)
+            }
+            Password::Salted(salted) => {
+                ScramCredential::from_salted_password(self.mechanism, salted, salt, self.iterations)
+            }
+        };
+        credential.to_record(&self.name, self.mechanism)
+    }
+}
+
+impl FromStr for AddScram {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<AddScram, String> {
+        let form = "expected SCRAM-SHA-256=[name=NAME,password=PASSWORD], or the same with SCRAM-SHA-512";
+        let (mechanism, list) = text.trim().split_once("=[").ok_or(form)?;
+        let mechanism = ScramMechanism::from_name(mechanism).ok_or(form)?;
+        let parts = parts(list.strip_suffix(']').ok_or(form)?)?;
+        let binary = |key: &str| {
+            let decoded = parts.get(key).map(|value| BASE64_STANDARD.decode(value));
+            decoded.transpose().map_err(|_| format!("{key} is not base64"))
+        };
+        let name = parts.get("name").filter(|name| (1..=MAX_BYTES).contains(&name.len()));
+        let name = name.ok_or("name is missing, empty or longer than 1024 bytes")?;
+        let (min, max) = (ScramMechanism::MIN_ITERATIONS, ScramMechanism::MAX_ITERATIONS);
+        let iterations = parts.get("iterations").map_or(Some(min), |count| count.parse().ok());
+        let iterations = iterations.filter(|count| (min..=max).contains(count));
+        let iterations =
+            iterations.ok_or_else(|| format!("iterations must be a number from {min} to {max}"))?;
+        let salt = binary("salt")?;
+        if salt.as_ref().is_some_and(|salt| !(1..=MAX_BYTES).contains(&salt.len())) {
+            return Err("salt is empty or longer than 1024 bytes".to_owned());
+        }
+        let password = match (parts.get("password"), binary("saltedpassword")?) {
+            (Some(&""), _) => return Err("password is empty".to_owned()),
+            (Some(password), _) => Password::Clear((*password).to_owned()),
+            (None, None) => return Err("password or saltedpassword is missing".to_owned()),
+            (None, Some(_)) if salt.is_none() => return Err("saltedpassword needs salt".to_owned()),
+            (None, Some(salted)) => Password::Salted(salted),
+        };
+        Ok(AddScram { mechanism, name: (*name).to_owned(), salt, iterations, password })
+    }
+}
+
+/// Splits `KEY=VALUE,…`. Unlike in Kafka, a value in quotes may contain commas.
+fn parts(mut list: &str) -> Result<BTreeMap<&str, &str>, String> {
+    let keys = ["name", "password", "salt", "saltedpassword", "iterations"];
+    let mut parts = BTreeMap::new();
+    while !list.is_empty() {
+        let known =
+            list.split_once('=').map(|(key, rest)| (key.trim(), rest)).filter(|(key, _)| keys.contains(key));
+        let (key, rest) = known.ok_or_else(|| {
+            format!(
+                "each part must be KEY=VALUE with one of {}; put a value with a comma in double quotes",
+                keys.join(", ")
+            )
+        })?;
+        let quoted = rest
+            .strip_prefix('"')
+            .and_then(|rest| rest.split_once("\",").or_else(|| Some((rest.strip_suffix('"')?, ""))));
+        let (value, rest) = quoted.or_else(|| rest.split_once(',')).unwrap_or((rest, ""));
+        if parts.insert(key, value).is_some() {
+            return Err(format!("{key} is given twice"));
+        }
+        list = rest;
+    }
+    Ok(parts)
+}
+
+impl fmt::Debug for AddScram {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("AddScram").field(&self.mechanism).field(&self.name).finish()
+    }
+}

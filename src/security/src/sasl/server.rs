@@ -1,0 +1,216 @@
+//! The server's side: the mechanisms of a listener, and one login.
+
+use std::fmt;
+use std::sync::Arc;
+
+use milena_config::SaslSettings;
+use milena_types::Timestamp;
+
+use super::bearer::{BearerServer, Validator};
+use super::plain::PlainUsers;
+use super::scram_server::{ScramKeys, ScramServer};
+use super::settings::{Settings, Side};
+use super::{Credentials, KeySource, Mechanism, ScramMechanism, SettingsError, TokenKey};
+use crate::Identity;
+
+/// The characters of a name from a peer that a [`Failure`] keeps.
+const MAX_LOGGED_NAME: usize = 128;
+
+/// What a listener needs besides its settings.
+#[derive(Clone, Default)]
+pub struct ServerParts {
+    /// Without it, delegation tokens are refused.
+    pub token_key: Option<TokenKey>,
+    /// The salts of unknown users are derived from it. It should be the same on all nodes and after a
+    /// restart, and unknown to peers that have not logged in.
+    pub salt_seed: String,
+    /// The keys at the location that [`KeySetSettings`](super::KeySetSettings) names.
+    pub keys: Option<Arc<dyn KeySource>>,
+}
+
+/// The mechanisms of one listener. Clones are cheap.
+#[derive(Clone)]
+pub struct SaslServer {
+    enabled: Arc<[Enabled]>,
+    warnings: Arc<[String]>,
+}
+
+enum Enabled {
+    Plain(Arc<PlainUsers>),
+    Scram(ScramMechanism, Arc<ScramKeys>),
+    Bearer(Arc<Validator>),
+}
+
+impl Enabled {
+    fn mechanism(&self) -> Mechanism {
+        match self {
+            Enabled::Plain(_) => Mechanism::Plain,
+            Enabled::Scram(scram, _) => Mechanism::Scram(*scram),
+            Enabled::Bearer(_) => Mechanism::OAuthBearer,
+        }
+    }
+}
+
+impl SaslServer {
+    /// Checks the settings of each mechanism of the listener named `listener`.
+    pub fn new(
+        listener: &str,
+        mechanisms: &[SaslSettings],
+        parts: ServerParts,
+    ) -> Result<SaslServer, SettingsError> {
+        if mechanisms.is_empty() {
+            return Err(SettingsError(format!("listener {listener}: sasl.enabled.mechanisms is empty")));
+        }
+        let scram_keys = Arc::new(ScramKeys::new(&parts.salt_seed, parts.token_key));
+        let (mut enabled, mut warnings) = (Vec::new(), Vec::new());
+        for settings in mechanisms {
+            let settings = Settings::new(settings, Side::Listener(listener))?;
+            let mut warn = |text: &str| warnings.push(settings.sentence(text));
+            enabled.push(match settings.mechanism {
+                Mechanism::Plain => Enabled::Plain(Arc::new(PlainUsers::new(&settings, &mut warn)?)),
+                Mechanism::Scram(scram) => Enabled::Scram(scram, scram_keys.clone()),
+                Mechanism::OAuthBearer => {
+                    Enabled::Bearer(Arc::new(Validator::new(&settings, parts.keys.clone(), &mut warn)?))
+                }
+            });
+        }
+        Ok(SaslServer { enabled: enabled.into(), warnings: warnings.into() })
+    }
+
+    /// Sentences about settings that are valid but unsafe or useless, to be logged at start.
+    pub fn warnings(&self) -> &[String] {
+        &self.warnings
+    }
+
+    /// The enabled mechanisms, in the order of the settings.
+    pub fn mechanisms(&self) -> Vec<Mechanism> {
+        self.enabled.iter().map(Enabled::mechanism).collect()
+    }
+
+    /// Starts a login, or returns `None` if no mechanism of this name is enabled. `random` must be
+    /// unpredictable.
+    pub fn start(&self, mechanism: &str, random: [u64; 4]) -> Option<ServerExchange> {
+        let enabled = self.enabled.iter().find(|enabled| enabled.mechanism().name() == mechanism)?;
+        let state = match enabled {
+            Enabled::Plain(users) => State::Plain(users.clone()),
+            Enabled::Scram(scram, keys) => State::Scram(Box::new(ScramServer::new(
+                *scram,
+                keys.clone(),
+                super::credentials::base36(random),
+            ))),
+            Enabled::Bearer(validator) => State::Bearer(BearerServer::new(validator.clone())),
+        };
+        Some(ServerExchange { mechanism: enabled.mechanism(), state })
+    }
+}
+
+impl fmt::Debug for SaslServer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("SaslServer").field(&self.mechanisms()).finish()
+    }
+}
+
+/// One login at a server. It takes at most two messages.
+pub struct ServerExchange {
+    mechanism: Mechanism,
+    state: State,
+}
+
+enum State {
+    Plain(Arc<PlainUsers>),
+    Scram(Box<ScramServer>),
+    Bearer(BearerServer),
+    Over,
+}
+
+/// What the server does after a message.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum ServerStep {
+    /// Send this and wait for the next message.
+    Challenge(Vec<u8>),
+    /// The login succeeded.
+    Done {
+        /// The last message to the client; may be empty.
+        reply: Vec<u8>,
+        /// The client.
+        identity: Identity,
+        /// When its credential expires; the session must not last longer.
+        expires: Option<Timestamp>,
+    },
+    /// Answer SASL_AUTHENTICATION_FAILED and close the connection.
+    Failed(Failure),
+}
+
+/// A login that failed. No field contains a secret or a control character.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Failure {
+    /// For the client; `None` stands for Kafka's general sentence about invalid credentials.
+    pub message: Option<String>,
+    /// For the log only: it tells an unknown user from a wrong password.
+    pub reason: String,
+    /// The name that the client claimed, shortened.
+    pub user: Option<String>,
+}
+
+impl Failure {
+    pub(super) fn new(reason: impl Into<String>) -> Failure {
+        Failure { message: None, reason: reason.into(), user: None }
+    }
+
+    pub(super) fn telling(self, message: impl Into<String>) -> Failure {
+        Failure { message: Some(message.into()), ..self }
+    }
+
+    pub(super) fn of(self, user: &str) -> Failure {
+        Failure { user: Some(printable(user)), ..self }
+    }
+
+    /// The client asked to act as another user.
+    pub(super) fn other_authorization_id(user: &str) -> Failure {
+        Failure::new("the authorization id differs from the user name")
+            .telling(
+                "Authentication failed: Client requested an authorization id that is different from username",
+            )
+            .of(user)
+    }
+}
+
+/// Text from a peer, made fit for one line of a log.
+pub(super) fn printable(text: &str) -> String {
+    text.chars().take(MAX_LOGGED_NAME).map(|c| if c.is_control() { '?' } else { c }).collect()
+}
+
+impl ServerExchange {
+    /// The mechanism.
+    pub fn mechanism(&self) -> Mechanism {
+        self.mechanism
+    }
+
+    /// Call it before [`step`](Self::step). If `message` has a token that was signed with an unknown key, it
+    /// waits for [`KeySource::refresh`]. It may be cancelled.
+    pub async fn prepare(&self, message: &[u8]) {
+        if let State::Bearer(server) = &self.state {
+            server.prepare(message).await;
+        }
+    }
+
+    /// Takes the client's next message. The first message with a delegation token takes milliseconds of CPU.
+    pub fn step(&mut self, message: &[u8], credentials: &dyn Credentials, now: Timestamp) -> ServerStep {
+        let step = match &mut self.state {
+            State::Plain(users) => users.log_in(message),
+            State::Scram(server) => server.step(message, credentials, now),
+            State::Bearer(server) => server.step(message, now),
+            State::Over => Err(Failure::new("a message came after the end of the exchange")),
+        };
+        if !matches!(step, Ok(ServerStep::Challenge(_))) {
+            self.state = State::Over;
+        }
+        step.unwrap_or_else(ServerStep::Failed)
+    }
+}
+
+impl fmt::Debug for ServerExchange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("ServerExchange").field(&self.mechanism).finish()
+    }
+}
