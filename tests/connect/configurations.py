@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs seven public connector configurations as they are, apart from hosts and ports.
 
-usage: configurations.py DIRECTORY
+usage: DEBEZIUM_EXAMPLES=DIRECTORY configurations.py [FILE...]
 
 DIRECTORY is a checkout of github.com/debezium/debezium-examples at commit 90c3e426. The tables and changes are our own.
 """
@@ -122,10 +122,10 @@ EXAMPLES = {
     "unwrap-smt/jdbc-sink.json": lambda example: example.sink("customers", {}),
 }
 
-if len(sys.argv) < 2:
+if "DEBEZIUM_EXAMPLES" not in os.environ or not set(sys.argv[1:]) <= set(EXAMPLES):
     sys.exit(__doc__)
 for file_name, check in EXAMPLES.items():
-    if file_name in sys.argv[2:] or len(sys.argv) == 2:
+    if file_name in sys.argv[1:] or len(sys.argv) == 1:
         with scratch() as processes:
-            check(Example(processes, os.path.join(sys.argv[1], file_name)))
+            check(Example(processes, os.path.join(os.environ["DEBEZIUM_EXAMPLES"], file_name)))
         print(f"ok: {file_name}", flush=True)

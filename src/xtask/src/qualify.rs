@@ -102,6 +102,11 @@ const SECTIONS: &[Section] = &[
         command: &["tests/connect/faults.py"],
     },
     Section {
+        name: "postgres-configurations",
+        shows: "seven public connector configurations in the folder $DEBEZIUM_EXAMPLES run as they are, apart from addresses",
+        command: &["tests/connect/configurations.py"],
+    },
+    Section {
         name: "debezium",
         shows: "the Postgres source gives Debezium's events and continues from its offsets; their speed and memory",
         command: &["tests/connect/debezium.py"],
@@ -210,6 +215,11 @@ const SECTIONS: &[Section] = &[
         name: "groups",
         shows: "groups of Java's, librdkafka's, kafkajs's, franz-go's and Milena's consumers miss no record while members and coordinators are killed; Kafka's group tools answer as on Apache Kafka",
         command: &["tests/groups/run"],
+    },
+    Section {
+        name: "sasl",
+        shows: "Java's client, librdkafka and kafkajs work over TLS, mutual TLS, PLAIN, SCRAM, delegation tokens and OAUTHBEARER, and wrong credentials fail as on Apache Kafka",
+        command: &["tests/with-milena", "tests/security/journeys.py"],
     },
     Section {
         name: "client-example",
