@@ -392,6 +392,11 @@ const SECTIONS: &[Section] = &[
         command: &["tests/with-milena", "tests/security/takeover.py"],
     },
     Section {
+        name: "security-services",
+        shows: "the registry, Connect and SQL over https do only what their users' ACLs allow, under `milena serve` and beside Milena and Apache Kafka",
+        command: &["tests/with-milena", "tests/security/services.py"],
+    },
+    Section {
         name: "kafka-tools",
         shows: "the tools of Apache Kafka 4.3.1 move partitions, elect leaders, and show log directories and the quorum",
         command: &["cargo", "test", "--release", "-p", "milena", "--test", "kafka_tools"],
