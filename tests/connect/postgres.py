@@ -113,8 +113,7 @@ def interrupted_snapshot():
     tables = "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 20000); CREATE TABLE u (id int PRIMARY KEY); INSERT INTO u VALUES (1)"
     small = {"max.batch.size": "10", "value.converter": JSON, "value.converter.schemas.enable": "false"}
     worker.put("again", {**database("again", tables), **small})
-    until("the snapshot begins", lambda: broker.end_offset("again.public.t") > 500, 0.01)
-    worker.kill()
+    worker.kill_when("the snapshot begins", lambda: broker.end_offset("again.public.t") > 500)
     expect("the snapshot was interrupted", broker.read("again.public.u"), [])
     postgres.sql("DELETE FROM t WHERE id = 1", "again")
     first_attempt = broker.end_offset("again.public.t")
@@ -147,6 +146,93 @@ def replica_identities():
     wait_for_events("whole", "r1 u1")
     expect("the old row", broker.read("whole.public.t")[1]["value"]["payload"]["before"], {"id": 1, "n": 5})
     stop("whole")
+
+
+def unchanged_values():
+    """Large values survive an update of another column and of the key: in a mirror, and behind transforms and another placeholder."""
+    many = lambda item: f"(SELECT array_agg({item}) FROM generate_series(1, 3000) n)"
+    values = {"text": changes.LONG, "numeric": "repeat('123', 3000)::numeric", "varbit": "repeat('10', 15000)::varbit", "float8[]": many("n / 7.0"),
+              "smallint[]": many("n"), "int[]": many("n"), "bool[]": many("n > 9"), "numeric(9,2)[]": many("n"), "date[]": many("date '2020-01-01' + n"),
+              "mood[]": many("'ok'::mood"), "uuid[]": many("md5(n::text)::uuid"), "inet[]": many("inet '10.0.0.0' + n"), "jsonb": f"to_jsonb({changes.LONG})"}  # fmt: skip
+    values.update({"vector": many("n") + "::vector"} if "vector" in changes.EXTENSIONS else {})
+    kinds = [kind + constraint for constraint in ("", " NOT NULL") for kind in values]
+    tables = changes.TABLES.split("CREATE TABLE")[0] + f"CREATE TABLE t (id varchar(9) PRIMARY KEY, n int, {changes.columns(kinds)});"
+    uncompressed = "".join(f"ALTER TABLE t ALTER c{number} SET STORAGE EXTERNAL;" for number in range(len(kinds)))
+    source = database("large", f"{tables}{uncompressed}INSERT INTO t VALUES ('a', 0, {', '.join([*values.values()] * 2)})")
+    unwrap = {"transforms": "u", "transforms.u.type": "io.debezium.transforms.ExtractNewRecordState", "transforms.u.delete.tombstone.handling.mode": "tombstone"}
+    worker.put("large", source)
+    worker.put("flat", {**postgres.source("flat", "large"), **unwrap, "unavailable.value.placeholder": "gone"})
+    for name in ("large", "flat"):
+        database(f"{name}_copy", tables)
+        worker.put(f"{name}_copy", {**postgres.sink(f"{name}_copy", f"{name}.public.t"), "collection.name.format": "t"})
+        until("it streams", lambda: worker.check(name) and postgres.is_streaming(name))
+    digests = "SELECT " + ", ".join(f"md5(c{number}::text)" for number in range(len(kinds))) + " FROM t"
+    for change, row in (("n = 1", "a|1"), ("id = 'b''c'", "b'c|1"), ("n = 2", "b'c|2")):
+        expected = postgres.sql(f"UPDATE t SET {change}; {digests}", "large").split("|")
+        for copy in ("large_copy", "flat_copy"):
+            until(f"{copy} has {change}", lambda: worker.check("large", "flat", copy) and postgres.sql("SELECT id, n FROM t", copy) == row)
+            found = postgres.sql(digests, copy).split("|")
+            expect(f"changed columns in {copy} after {change}", [kind for kind, a, b in zip(kinds, found, expected, strict=True) if a != b], [])
+    after = broker.read("large.public.t")[1]["value"]["payload"]["after"]
+    expect("values that the server has sent", [kind for number, kind in enumerate(kinds) if len(json.dumps(after[f"c{number}"])) > 200], [])
+    for name in ("large", "flat", "large_copy", "flat_copy"):
+        stop(name)
+
+
+def row_security():
+    config = database("hidden")
+    postgres.sql("""CREATE ROLE reader LOGIN REPLICATION PASSWORD 'hunter'; GRANT SELECT ON t TO reader;
+        CREATE PUBLICATION dbz_publication FOR ALL TABLES; ALTER TABLE t ENABLE ROW LEVEL SECURITY""", "hidden")
+    config.update({"database.user": "reader", "database.password": "hunter"})
+    reports("hidden", config, "row-level security")
+    postgres.sql("ALTER ROLE reader BYPASSRLS")
+    worker.put("hidden", config)
+    wait_for_events("hidden", "r1")
+    stop("hidden")
+
+
+def partitioned_tables():
+    """The first partition appears while the task runs. The cure in the message works."""
+    config = {**database("parts", "CREATE TABLE t (id int PRIMARY KEY) PARTITION BY RANGE (id)"), "table.include.list": "public.t"}
+    worker.put("parts", config)
+    until("it streams", lambda: worker.check("parts") and postgres.is_streaming("parts"))
+    postgres.sql("CREATE TABLE t_1 PARTITION OF t DEFAULT; INSERT INTO t VALUES (1)", "parts")
+    cure = until("the task names the cure", lambda: worker.trace("parts").partition("or run ")[2])
+    stop("parts")
+    config.update({"topic.prefix": "root", "slot.name": "root"})
+    reports("root", config, "public.t_1, which are not captured")
+    postgres.sql(cure, "parts")
+    worker.put("root", config)
+    until("it streams", lambda: postgres.is_streaming("root"))
+    postgres.sql("INSERT INTO t VALUES (2)", "parts")
+    wait_for_events("root", "r1 c2")
+    stop("root")
+
+
+def loses_changes(name, sql, reason):
+    """While the connector is stopped, `sql` takes a change away from its slot."""
+    config = database(name)
+    worker.put(name, config)
+    wait_for_events(name, "r1")
+    until("it streams", lambda: postgres.is_streaming(name))
+    stop(name)
+    postgres.sql(f"INSERT INTO t VALUES (2); {sql}", name)
+    reports(name, config, reason)
+    worker.put(name, {**config, "snapshot.mode": "when_needed"})
+    wait_for_events(name, "r1 r1 r2")
+    postgres.sql("INSERT INTO t VALUES (3)", name)
+    wait_for_events(name, "r1 r1 r2 c3")
+    stop(name)
+
+
+def advanced_slot():
+    loses_changes("passed", "SELECT pg_replication_slot_advance('passed', pg_current_wal_lsn())", "advanced beyond the stored offset")
+
+
+def invalidated_slot():
+    limit = lambda size: f"ALTER SYSTEM SET max_slot_wal_keep_size = {size}; SELECT pg_reload_conf(); SELECT pg_sleep(0.5);"
+    wait = "SELECT pg_switch_wal(); CREATE TABLE noise (); DROP TABLE noise; CHECKPOINT;" * 4
+    loses_changes("lost", limit(0) + wait + limit(-1), "invalidated by Postgres")
 
 
 def source_errors():
@@ -225,7 +311,24 @@ def sink_modes():
     reports("tombstone", {**base, **keyed, **creating, "topics": "quoted", "table.name.format": "other"}, "delete.enabled")
 
 
-CHECKS = [logins, quiet_slot, snapshot_modes, snapshot_under_load, interrupted_snapshot, old_changes, replica_identities, source_errors, types_round_trip, truncation, sink_modes]
+def expanding_records():
+    """A record of 2 KB whose bit strings would take 800 MB as text is refused, and the next one is written."""
+    database("bounded", "")
+    bits = {"type": "bytes", "name": "io.debezium.data.Bits", "parameters": {"length": "80000000"}, "optional": True}
+    schema = {"type": "struct", "fields": [{**bits, "field": f"b{number}"} for number in range(10)]}
+    lines = "".join(json.dumps({"schema": schema, "payload": {f"b{number}": value for number in range(10)}}) + "\n" for value in ("AQ==", None))
+    expect("kcat", broker.kcat("-P", "-t", "bounded", input=lines.encode()).returncode, 0)
+    modes = {"insert.mode": "insert", "primary.key.mode": "none", "delete.enabled": "false", "errors.tolerance": "all"}
+    worker.put("bounded", {**postgres.sink("bounded", "bounded"), **modes})
+    found = until("a row is written", lambda: worker.check("bounded") and postgres.sql("SELECT b0 IS NULL FROM bounded", "bounded", check=False))
+    expect("rows, and whether the worker stayed below 500 MiB", (found, worker.peak_megabytes() < 500), ("t", True))
+    stop("bounded")
+
+
+CHECKS = [
+    logins, quiet_slot, snapshot_modes, snapshot_under_load, interrupted_snapshot, old_changes, replica_identities, unchanged_values, row_security,
+    partitioned_tables, advanced_slot, invalidated_slot, source_errors, types_round_trip, truncation, sink_modes, expanding_records,
+]  # fmt: skip
 
 with scratch() as stack:
     postgres, broker = Postgres(stack), Broker(stack)

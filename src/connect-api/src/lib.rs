@@ -12,7 +12,7 @@ mod value;
 pub use config::{Config, Importance, Key, KeyType, Problem};
 pub use connector::{Batch, Context, Offsets, Open, Opening, Plugin, Sink, Source, SourceOffset};
 pub use error::{Error, Result};
-pub use record::{Header, Origin, Record, SinkRecord};
+pub use record::{Header, Headers, Origin, Record, SinkRecord};
 pub use schema::{DATE, DECIMAL, Field, Schema, TIME, TIMESTAMP, Type};
 pub use value::{Data, Value};
 

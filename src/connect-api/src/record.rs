@@ -1,5 +1,6 @@
 //! Records as connectors and transforms see them.
 
+use std::ops::Deref;
 use std::sync::Arc;
 
 use crate::Data;
@@ -18,13 +19,14 @@ pub struct Record {
     /// The value; null in a tombstone.
     pub value: Data,
     /// The headers. Names may repeat.
-    pub headers: Vec<Header>,
+    pub headers: Headers,
 }
 
 impl Record {
     /// A record without partition, timestamp and headers.
     pub fn new(topic: impl Into<Arc<str>>, key: Data, value: Data) -> Record {
-        Record { topic: topic.into(), partition: None, timestamp: None, key, value, headers: Vec::new() }
+        let headers = Headers::default();
+        Record { topic: topic.into(), partition: None, timestamp: None, key, value, headers }
     }
 }
 
@@ -35,6 +37,48 @@ pub struct Header {
     pub name: String,
     /// Its value.
     pub value: Data,
+}
+
+/// The headers of a record. Clones share them until one is changed, and the runtime converts shared ones only once.
+#[derive(Clone, Debug, Default)]
+pub struct Headers(Option<Arc<Vec<Header>>>);
+
+impl Headers {
+    /// The list, to change it.
+    pub fn to_mut(&mut self) -> &mut Vec<Header> {
+        Arc::make_mut(self.0.get_or_insert_default())
+    }
+
+    /// Whether one is an unchanged clone of the other. It does not compare their content.
+    pub fn is_shared_with(&self, other: &Headers) -> bool {
+        self.0.as_ref().map(Arc::as_ptr) == other.0.as_ref().map(Arc::as_ptr)
+    }
+}
+
+impl Deref for Headers {
+    type Target = [Header];
+
+    fn deref(&self) -> &[Header] {
+        self.0.as_deref().map_or(&[], Vec::as_slice)
+    }
+}
+
+impl PartialEq for Headers {
+    fn eq(&self, other: &Headers) -> bool {
+        **self == **other
+    }
+}
+
+impl From<Vec<Header>> for Headers {
+    fn from(headers: Vec<Header>) -> Headers {
+        Headers((!headers.is_empty()).then(|| Arc::new(headers)))
+    }
+}
+
+impl FromIterator<Header> for Headers {
+    fn from_iter<I: IntoIterator<Item = Header>>(headers: I) -> Headers {
+        Vec::from_iter(headers).into()
+    }
 }
 
 /// Where a record was read. Transforms do not change it.

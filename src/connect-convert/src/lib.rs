@@ -12,6 +12,7 @@ mod model;
 mod registry;
 mod transform;
 
+pub use cache::value_weight;
 pub use catalogue::{Class, Role, classes, find_class};
 pub use converter::{Converter, DEFAULT_HEADER_CONVERTER, HeaderConverter};
 pub use java::{plain_text, to_java_string};

@@ -41,8 +41,9 @@ impl Failure {
 
 impl From<Failure> for Error {
     fn from(failure: Failure) -> Error {
-        // connection, read-only server, deadlock, resources, object in use, lock, shutdown, system error
-        let passes = failure.is_one_of(&["080", "25006", "40", "53", "55006", "55P03", "57", "58"]);
+        // connection, read-only server, deadlock, resources, object in use, lock, shutdown, system error;
+        // PgBouncer reports its outages as 08P01, a violation of the protocol
+        let passes = failure.is_one_of(&["08", "25006", "40", "53", "55006", "55P03", "57", "58"]);
         match failure {
             Failure::Unreachable(text) => Error::Retriable(text),
             Failure::Unusable(text) => Error::Fatal(text),

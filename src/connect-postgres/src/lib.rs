@@ -7,12 +7,10 @@ mod connection;
 mod frame;
 mod sink;
 mod source;
+mod unavailable;
 
-use milena_connect_api::{Config, Error, Plugin, Problem};
+use milena_connect_api::{Config, Error, Plugin, Problem, Value};
 use postgres_protocol::escape::escape_identifier;
-
-/// Debezium's default for a large value that an update has not changed.
-const UNAVAILABLE: &str = "__debezium_unavailable_value";
 
 /// The source and the two sinks.
 pub fn plugins() -> Vec<Plugin> {
@@ -43,6 +41,16 @@ fn invalid(problems: Vec<Problem>) -> Error {
 
 fn qualified(schema: &str, table: &str) -> String {
     format!("{}.{}", escape_identifier(schema), escape_identifier(table))
+}
+
+fn integer(value: &Value) -> Option<i64> {
+    match *value {
+        Value::Int8(number) => Some(number.into()),
+        Value::Int16(number) => Some(number.into()),
+        Value::Int32(number) => Some(number.into()),
+        Value::Int64(number) => Some(number),
+        _ => None,
+    }
 }
 
 fn to_hex(bytes: &[u8]) -> impl Iterator<Item = char> {

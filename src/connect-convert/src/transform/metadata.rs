@@ -33,7 +33,7 @@ pub const DROP_HEADERS: Definition =
 fn drop_headers(config: &Config) -> Built {
     let names = non_empty_list(config, "headers")?;
     on_record(move |record, _| {
-        record.headers.retain(|header| !names.contains(&header.name));
+        record.headers.to_mut().retain(|header| !names.contains(&header.name));
         Ok(true)
     })
 }
@@ -53,7 +53,7 @@ fn insert_header(config: &Config) -> Built {
         value: guess_type(Some(text(config, "value.literal").into())),
     };
     on_record(move |record, _| {
-        record.headers.push(header.clone());
+        record.headers.to_mut().push(header.clone());
         Ok(true)
     })
 }
@@ -100,7 +100,7 @@ fn header_from(config: &Config, side: Side) -> Built {
                 projections.get(schema, || Projection::new(schema, kept))?.apply(schema, values);
             }
         }
-        record.headers.extend(headers);
+        record.headers.to_mut().extend(headers);
         Ok(true)
     })
 }

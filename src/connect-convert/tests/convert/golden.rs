@@ -50,7 +50,7 @@ fn transform(class: &str, parts: &[&str]) -> Result<String> {
     let place =
         format!("{} {} {}", record.topic, Value::from(record.partition), Value::from(record.timestamp));
     let mut parts = vec![place, envelope(&record.key)?, envelope(&record.value)?];
-    for header in &record.headers {
+    for header in record.headers.iter() {
         parts.extend([header.name.clone(), envelope(&header.value)?]);
     }
     Ok(parts.join(" | "))

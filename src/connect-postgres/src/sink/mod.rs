@@ -17,7 +17,7 @@ use postgres_protocol::IsNull;
 use postgres_protocol::escape::escape_literal;
 use postgres_protocol::message::frontend;
 
-use self::row::{Action, Row, Rows};
+use self::row::{Action, Content, Row, Rows};
 use self::settings::{Flavor, Settings};
 use self::statement::Columns;
 use crate::connection::{Connection, unsendable};
@@ -25,6 +25,8 @@ use crate::frame::Failure;
 
 /// The most tables whose columns are remembered.
 const MAX_TABLES: usize = 10_000;
+/// The most that is sent for a batch. The runtime passes the records of a larger one singly.
+const MAX_BATCH_BYTES: usize = 128 << 20;
 
 pub fn plugins() -> [Plugin; 2] {
     let plugin = |class, flavor: Flavor, open| Plugin {
@@ -72,8 +74,8 @@ struct Database {
 struct Shape<'a> {
     table: &'a str,
     action: Action,
-    /// The name of each cell, and whether it is kept.
-    cells: Vec<(&'a str, bool)>,
+    /// The name of each cell, and what the record has for it.
+    cells: Vec<(&'a str, Content)>,
 }
 
 struct Prepared {
@@ -99,7 +101,7 @@ impl Task {
             .collect::<Result<Vec<Row>>>()?;
         let (mut statements, mut messages) = (BTreeMap::new(), BytesMut::new());
         for row in &rows {
-            let cells = row.cells.iter().map(|cell| (cell.name, statement::is_kept(cell))).collect();
+            let cells = row.cells.iter().map(|cell| (cell.name, cell.content)).collect();
             let shape = Shape { table: &row.table, action: row.action, cells };
             if let Some(prepared) = statements.get(&shape) {
                 execute(prepared, row, &mut messages)?;
@@ -128,8 +130,12 @@ fn execute(prepared: &Prepared, row: &Row, messages: &mut BytesMut) -> Result<()
     };
     let parameter = |(index, target): &(usize, String), out: &mut BytesMut| {
         let cell = &row.cells[*index];
-        let text = text(cell.schema, &cell.value, target)
-            .ok_or_else(|| format!("No column can hold the value of the field {}", cell.name))?;
+        let text = text(cell.schema, &cell.value, target).ok_or_else(|| {
+            format!("The value of the field {} is too large, or no column can hold it", cell.name)
+        })?;
+        if out.len() + text.as_ref().map_or(0, String::len) > MAX_BATCH_BYTES {
+            return Err(format!("The record takes more than {} MiB as text", MAX_BATCH_BYTES >> 20).into());
+        }
         Ok(text.map_or(IsNull::Yes, |text| {
             out.put_slice(text.as_bytes());
             IsNull::No
@@ -181,7 +187,7 @@ impl Database {
                 )));
             }
         }
-        let (sql, used) = statement::statement(&table, row, settings);
+        let (sql, used) = statement::statement(&table, row, &columns, settings);
         let target = |index: usize| {
             columns.get(&statement::stored_name(row.cells[index].name, settings)).cloned().unwrap_or_default()
         };

@@ -1,11 +1,13 @@
 //! What a record asks of the database: an action, a table, and the values of columns. Pure.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use milena_connect_api::{Data, Error, Result, Schema, SinkRecord, Type, Value};
+use milena_connect_api::{Data, Error, Record, Result, Schema, SinkRecord, Type, Value};
 
 use super::settings::{Flavor, KeyMode, Settings};
+use crate::unavailable::{HEADER_PREFIX, is_placeholder};
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Action {
@@ -14,12 +16,22 @@ pub enum Action {
     Truncate,
 }
 
+/// What a record has for a column. An existing row keeps its value unless one is given.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Content {
+    Given,
+    Placeholder,
+    /// A header says that the value only stands in for one that the source does not know.
+    Unavailable,
+}
+
 pub struct Cell<'a> {
     /// The name of the field.
     pub name: &'a str,
     pub schema: &'a Arc<Schema>,
     pub value: Cow<'a, Value>,
     pub is_key: bool,
+    pub content: Content,
 }
 
 pub struct Row<'a> {
@@ -66,7 +78,19 @@ impl<'a> Typed<'a> {
     }
 
     fn cell(self, name: &'a str, is_key: bool) -> Cell<'a> {
-        Cell { name, schema: self.0, value: Cow::Borrowed(self.1), is_key }
+        Cell { name, schema: self.0, value: Cow::Borrowed(self.1), is_key, content: Content::Given }
+    }
+}
+
+fn mark_unavailable(cells: &mut [Cell], record: &Record) {
+    let named: BTreeSet<&str> =
+        record.headers.iter().filter_map(|header| header.name.strip_prefix(HEADER_PREFIX)).collect();
+    for cell in cells.iter_mut().filter(|cell| !cell.is_key) {
+        if is_placeholder(&cell.value) {
+            cell.content = Content::Placeholder;
+        } else if named.contains(cell.name) {
+            cell.content = Content::Unavailable;
+        }
     }
 }
 
@@ -117,6 +141,7 @@ impl Rows {
         let mut cells = if action == Action::Truncate { Vec::new() } else { self.key(sink, payload)? };
         if let Some(payload) = payload {
             cells = self.with_values(cells, payload, &record.topic)?;
+            mark_unavailable(&mut cells, record);
         }
         Ok(Some(Row { action, table: self.table(&record.topic, envelope)?, cells }))
     }
@@ -144,6 +169,7 @@ impl Rows {
                     schema: &self.origin[index],
                     value: Cow::Owned(value),
                     is_key: true,
+                    content: Content::Given,
                 };
                 return Ok(values.into_iter().enumerate().map(cell).collect());
             }

@@ -5,12 +5,14 @@ use std::collections::BTreeMap;
 use milena_connect_api::{Error, Result, Value};
 use postgres_protocol::escape::{escape_identifier, escape_literal};
 
-use super::row::{Action, Cell, Row};
+use super::row::{Action, Cell, Content, Row};
 use super::settings::{InsertMode, Settings};
 use super::values;
 
 /// Postgres cuts longer names.
 const MAX_NAME_BYTES: usize = 63;
+/// The most text of the new columns of a table, with their defaults.
+const MAX_DEFINITION_BYTES: usize = 1 << 20;
 
 /// The types of the columns of a table, by name.
 pub type Columns = BTreeMap<String, String>;
@@ -68,8 +70,18 @@ pub fn definition(table: &str, row: &Row, columns: &Columns, settings: &Settings
     let missing: Vec<&Cell> =
         row.cells.iter().filter(|cell| !columns.contains_key(&stored_name(cell.name, settings))).collect();
     let Some(first) = missing.first() else { return Ok(None) };
-    let mut parts =
-        missing.iter().map(|cell| column_definition(cell, settings)).collect::<Result<Vec<_>>>()?;
+    let (mut parts, mut bytes) = (Vec::new(), 0);
+    for cell in &missing {
+        let part = column_definition(cell, settings)?;
+        bytes += part.len();
+        if bytes > MAX_DEFINITION_BYTES {
+            let limit = MAX_DEFINITION_BYTES >> 20;
+            return Err(Error::Data(format!(
+                "The new columns of {table} and their defaults take more than {limit} MiB"
+            )));
+        }
+        parts.push(part);
+    }
     let cure = |key| settings.flavor.choose(key, "schema.evolution=basic");
     if columns.is_empty() {
         if !settings.creates_tables {
@@ -101,43 +113,66 @@ pub fn definition(table: &str, row: &Row, columns: &Columns, settings: &Settings
     }
 }
 
-/// Whether an existing row keeps its value, because the record has only a placeholder.
-pub fn is_kept(cell: &Cell) -> bool {
-    !cell.is_key && values::is_unavailable(&cell.value)
+/// Whether a new row gets the value of the cell. The placeholder shows that a value is missing, but most types
+/// refuse it, even as the parameter of a branch that does not run.
+fn is_inserted(cell: &Cell, columns: &Columns, settings: &Settings) -> bool {
+    let kinds = ["text", "character varying", "json", "jsonb", "xml", "bytea", "integer", "bigint"];
+    match cell.content {
+        Content::Given => true,
+        Content::Placeholder => columns
+            .get(&stored_name(cell.name, settings))
+            .is_some_and(|kind| kinds.contains(&kind.trim_end_matches("[]"))),
+        Content::Unavailable => false,
+    }
 }
 
 type Wanted = fn(&Cell) -> bool;
 
 /// The statement for a row, and the positions of the cells that are its parameters.
-pub fn statement(table: &str, row: &Row, settings: &Settings) -> (String, Vec<usize>) {
-    let is_update = row.action == Action::Write && settings.insert_mode == InsertMode::Update;
-    let used: Vec<usize> =
-        (0..row.cells.len()).filter(|&index| !(is_update && is_kept(&row.cells[index]))).collect();
+pub fn statement(table: &str, row: &Row, columns: &Columns, settings: &Settings) -> (String, Vec<usize>) {
+    let is_given: Wanted = |cell| cell.content == Content::Given;
+    let is_used = |cell| match settings.insert_mode {
+        InsertMode::Update => is_given(cell),
+        _ => is_inserted(cell, columns, settings),
+    };
+    let used: Vec<usize> = (0..row.cells.len()).filter(|&index| is_used(&row.cells[index])).collect();
     let list = |separator: &str, wanted: Wanted, item: fn(&str, usize) -> String| {
         let cells = used.iter().map(|&index| &row.cells[index]).zip(1..).filter(|(cell, _)| wanted(cell));
         cells.map(|(cell, number)| item(&column(cell, settings), number)).collect::<Vec<_>>().join(separator)
     };
-    let (is_key, is_set): (Wanted, Wanted) = (|cell| cell.is_key, |cell| !cell.is_key && !is_kept(cell));
+    let (is_key, is_set): (Wanted, Wanted) =
+        (|cell| cell.is_key, |cell| !cell.is_key && cell.content == Content::Given);
     let equals = |name: &str, number| format!("{name} = ${number}");
     let condition = list(" AND ", is_key, equals);
-    let (names, parameters) = (
-        list(", ", |_| true, |name, _| name.to_owned()),
-        list(", ", |_| true, |_, number| format!("${number}")),
-    );
-    let insert = format!("INSERT INTO {table} ({names}) VALUES ({parameters})");
+    let insert = format!("INSERT INTO {table} ({})", list(", ", |_| true, |name, _| name.to_owned()));
+    let parameters = list(", ", |_| true, |_, number| format!("${number}"));
+    let update = |returning: &str| match list(", ", is_set, equals) {
+        changes if changes.is_empty() => format!("SELECT FROM {table} WHERE {condition}"),
+        changes => format!("UPDATE {table} SET {changes} WHERE {condition}{returning}"),
+    };
     let sql = match (row.action, settings.insert_mode) {
         (Action::Truncate, _) => format!("TRUNCATE {table}"),
         (Action::Delete, _) => format!("DELETE FROM {table} WHERE {condition}"),
-        (Action::Write, InsertMode::Insert) => insert,
-        (Action::Write, InsertMode::Update) => match list(", ", is_set, equals) {
-            changes if changes.is_empty() => format!("SELECT FROM {table} WHERE {condition}"),
-            changes => format!("UPDATE {table} SET {changes} WHERE {condition}"),
-        },
+        (Action::Write, InsertMode::Insert) if used.is_empty() => {
+            format!("INSERT INTO {table} DEFAULT VALUES")
+        }
+        (Action::Write, InsertMode::Insert) => format!("{insert} VALUES ({parameters})"),
+        (Action::Write, InsertMode::Update) => update(""),
         (Action::Write, InsertMode::Upsert) => {
             let changes = list(", ", is_set, |name, _| format!("{name} = EXCLUDED.{name}"));
             let action =
                 if changes.is_empty() { "NOTHING".to_owned() } else { format!("UPDATE SET {changes}") };
-            format!("{insert} ON CONFLICT ({}) DO {action}", list(", ", is_key, |name, _| name.to_owned()))
+            let conflict =
+                format!("ON CONFLICT ({}) DO {action}", list(", ", is_key, |name, _| name.to_owned()));
+            if row.cells.iter().all(is_given) {
+                format!("{insert} VALUES ({parameters}) {conflict}")
+            } else {
+                // Postgres checks the constraints of a new row before it looks for a conflict
+                let update = update(" RETURNING 1");
+                format!(
+                    "WITH kept AS ({update}) {insert} SELECT {parameters} WHERE NOT EXISTS (TABLE kept) {conflict}"
+                )
+            }
         }
     };
     (sql, used)

@@ -42,7 +42,10 @@ fn sql(flavor: Flavor, line: &str, value: Data) -> Result<Vec<String>, Error> {
     let Some(row) = rows.row(&record)? else { return Ok(Vec::new()) };
     let table = statement::table(&row, &rows.settings)?;
     let definition = statement::definition(&table, &row, &Columns::new(), &rows.settings)?;
-    Ok(definition.into_iter().chain([statement::statement(&table, &row, &rows.settings).0]).collect())
+    Ok(definition
+        .into_iter()
+        .chain([statement::statement(&table, &row, &Columns::new(), &rows.settings).0])
+        .collect())
 }
 
 #[test]
@@ -60,8 +63,10 @@ fn names_are_quoted_and_values_are_parameters() {
 #[test]
 fn change_events_update_and_delete_and_keep_unavailable_values() {
     let event = |op| {
-        let after =
-            data("Value", vec![("id", text("1")), ("Big", text(crate::UNAVAILABLE)), ("N", text("2"))]);
+        let after = data(
+            "Value",
+            vec![("id", text("1")), ("Big", text(crate::unavailable::PLACEHOLDER)), ("N", text("2"))],
+        );
         data("t.Envelope", vec![("after", after), ("op", text(op))])
     };
     let last = |line: &str, value| {
@@ -141,6 +146,21 @@ fn urls_are_read_as_by_the_driver_and_never_repeated() {
         Settings::read(Flavor::Confluent, &config("insert.mode=upsert db.timezone=CET")).err().unwrap().len(),
         2
     );
+}
+
+#[test]
+fn a_small_value_cannot_expand_beyond_the_limits() {
+    let zero = Value::Bytes(vec![0].into());
+    let decimals = Schema::new(Type::Array(Arc::new(Schema::decimal(131_072))));
+    let length = |count| {
+        values::text(&decimals, &Value::Array(vec![zero.clone(); count]), "numeric[]").map(|text| text.len())
+    };
+    assert_eq!([length(1), length(600)], [Some(131_078), None]);
+
+    let with_default = Arc::new(Schema { default: Some(zero.clone()), ..Schema::decimal(131_072) });
+    let value = data("Row", vec![("n", Data::new(&with_default, zero)); 9]);
+    let error = sql(Flavor::Confluent, "auto.create=true", value).err();
+    assert!(matches!(error, Some(Error::Data(text)) if text.contains("more than 1 MiB")));
 }
 
 proptest! {

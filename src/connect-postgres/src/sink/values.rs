@@ -5,12 +5,15 @@ use num_bigint::{BigInt, Sign};
 
 use super::settings::Flavor;
 use crate::calendar::{self, DAY, FIRST_DAY, FIRST_MILLISECOND, LAST_DAY, LAST_MILLISECOND};
-use crate::{UNAVAILABLE, to_hex};
+use crate::unavailable::PLACEHOLDER;
+use crate::{integer, to_hex};
 
 /// Postgres has at most 131,072 digits before the point and 16,383 after it.
 const MAX_DECIMAL_BYTES: usize = 62_000;
 const MAX_SCALE: u32 = 131_072;
 const MAX_BITS: usize = 83_886_080;
+/// The most text of an array or a map. A scale or a bit length makes each item far larger than it is in a record.
+const MAX_JOINED_BYTES: usize = 64 << 20;
 
 /// The logical type of a field. Times have their units in a second.
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -90,33 +93,8 @@ pub fn column_type(schema: &Schema, flavor: Flavor) -> Option<String> {
     Some(name.to_owned())
 }
 
-/// Whether the value stands for a large one that an update has not changed.
-pub fn is_unavailable(value: &Value) -> bool {
-    match value {
-        Value::String(text) => {
-            text == UNAVAILABLE || text.strip_prefix("{\"").is_some_and(|rest| rest.starts_with(UNAVAILABLE))
-        }
-        Value::Bytes(bytes) => bytes == UNAVAILABLE.as_bytes(),
-        Value::Array(items) if items.len() == 1 => is_unavailable(&items[0]),
-        Value::Array(items) => {
-            items.iter().map(integer).eq(UNAVAILABLE.bytes().map(|byte| Some(byte.into())))
-        }
-        Value::Map(pairs) => pairs.len() == 1 && is_unavailable(&pairs[0].0),
-        _ => false,
-    }
-}
-
-fn integer(value: &Value) -> Option<i64> {
-    match *value {
-        Value::Int8(number) => Some(number.into()),
-        Value::Int16(number) => Some(number.into()),
-        Value::Int32(number) => Some(number.into()),
-        Value::Int64(number) => Some(number),
-        _ => None,
-    }
-}
-
-/// The text of a value that is not null, for a column of the type `target`. `None` if it does not fit its schema.
+/// The text of a value that is not null, for a column of the type `target`. `None` if it does not fit its schema,
+/// or is too large.
 pub fn text(schema: &Schema, value: &Value, target: &str) -> Option<String> {
     // a column that was created for the physical type gets the physical value
     let is_physical =
@@ -140,7 +118,7 @@ pub fn text(schema: &Schema, value: &Value, target: &str) -> Option<String> {
         (Some(logical), Value::Int32(_) | Value::Int64(_)) if !is_physical || target.starts_with("text") => {
             moment(logical, integer(value)?)?
         }
-        (_, Value::String(text)) if text == UNAVAILABLE && target.starts_with("json") => {
+        (_, Value::String(text)) if text == PLACEHOLDER && target.starts_with("json") => {
             format!("\"{text}\"")
         }
         (_, Value::String(text)) => text.clone(),
@@ -156,27 +134,39 @@ pub fn text(schema: &Schema, value: &Value, target: &str) -> Option<String> {
         (_, Value::Bytes(bytes)) => "\\x".chars().chain(to_hex(bytes)).collect(),
         (_, Value::Array(items)) => {
             let Type::Array(schema) = &schema.kind else { return None };
-            format!(
-                "{{{}}}",
-                items.iter().map(|item| quoted(schema, item, target)).collect::<Option<Vec<_>>>()?.join(",")
-            )
+            if target.ends_with("vector") || target.ends_with("halfvec") {
+                return Some(joined("[", items.iter().map(|item| text(schema, item, target)))? + "]");
+            }
+            joined("{", items.iter().map(|item| quoted(schema, item, target)))? + "}"
         }
         (_, Value::Map(pairs)) => {
             let Type::Map(keys, values) = &schema.kind else { return None };
             let pair = |(key, value): &(Value, Value)| {
                 Some(format!("{}=>{}", quoted(keys, key, "")?, quoted(values, value, "")?))
             };
-            pairs.iter().map(pair).collect::<Option<Vec<_>>>()?.join(",")
+            joined("", pairs.iter().map(pair))?
         }
         _ => integer(value)?.to_string(),
     })
+}
+
+fn joined(start: &str, items: impl Iterator<Item = Option<String>>) -> Option<String> {
+    let mut text = start.to_owned();
+    for (index, item) in items.enumerate() {
+        let item = item.filter(|item| text.len() + item.len() < MAX_JOINED_BYTES)?;
+        text.extend([if index == 0 { "" } else { "," }, &item]);
+    }
+    Some(text)
 }
 
 /// An item of an array or an hstore.
 fn quoted(schema: &Schema, value: &Value, target: &str) -> Option<String> {
     match value {
         Value::Null => Some("NULL".to_owned()),
-        _ => Some(format!("\"{}\"", text(schema, value, target)?.replace('\\', "\\\\").replace('"', "\\\""))),
+        _ => {
+            let text = text(schema, value, target).filter(|text| text.len() < MAX_JOINED_BYTES)?;
+            Some(format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\"")))
+        }
     }
 }
 

@@ -51,6 +51,14 @@ impl Changes {
         self.tables.insert(oid, table);
     }
 
+    /// The table and the new row, if the message changes a key and lacks large values.
+    pub fn incomplete_create<'a>(&self, message: &Message<'a>) -> Option<(&Table, Tuple<'a>)> {
+        let Message::Row { oid, old: Some(old), new: Some(new), .. } = message else { return None };
+        let table = self.tables.get(oid)?.as_ref().filter(|_| new.cells.contains(&Cell::Unchanged))?;
+        let new = with_unchanged(new.clone(), Some(old));
+        table.has_new_key(old, &new).then_some((table, new))
+    }
+
     pub fn apply(&mut self, lsn: Lsn, message: Message) -> Result<()> {
         let (has_transactions, output) = (self.output.settings.has_transactions, &mut self.output);
         match message {
@@ -92,7 +100,7 @@ impl Changes {
                                 key: Data::default(),
                                 before: Value::Null,
                                 after: Value::Null,
-                                header: None,
+                                headers: Vec::new(),
                             },
                         );
                         Ok(())
@@ -166,19 +174,19 @@ impl Output {
         mut old: Option<Tuple<'a>>,
         new: Option<Tuple<'a>>,
     ) -> Result<()> {
-        let created = |image: Image, header| Event {
+        let created = |image: Image, header: Option<Header>| Event {
             operation: "c",
             key: image.key,
             before: Value::Null,
             after: image.value,
-            header,
+            headers: header.into_iter().chain(image.headers).collect(),
         };
-        let deleted = |image: Image, header| Event {
+        let deleted = |image: Image, header: Option<Header>| Event {
             operation: "d",
             key: image.key,
             before: image.value,
             after: Value::Null,
-            header,
+            headers: header.into_iter().collect(),
         };
         let is_new_key = |new: &Tuple| old.as_ref().is_some_and(|old| table.has_new_key(old, new));
         let new = new.map(|new| with_unchanged(new, old.as_ref()));
@@ -200,7 +208,13 @@ impl Output {
                 let before = before.map_or(Value::Null, |image| image.value);
                 self.event(
                     table,
-                    Event { operation: "u", key: after.key, before, after: after.value, header: None },
+                    Event {
+                        operation: "u",
+                        key: after.key,
+                        before,
+                        after: after.value,
+                        headers: after.headers,
+                    },
                 );
             }
             (_, Some(after)) => self.event(table, created(after, None)),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use milena_connect_api::{Data, Field, Header, Record, Schema, Type, Value};
+use milena_connect_api::{Data, Field, Header, Headers, Record, Schema, Type, Value};
 
 use super::pgoutput::Lsn;
 use super::settings::Settings;
@@ -121,8 +121,8 @@ pub struct Event {
     pub key: Data,
     pub before: Value,
     pub after: Value,
-    /// The other key of an update that has changed the key.
-    pub header: Option<Header>,
+    /// The other key of an update that has changed the key, and the fields that `after` lacks.
+    pub headers: Vec<Header>,
 }
 
 /// A topic whose records have one shape.
@@ -150,7 +150,7 @@ pub struct Events {
     prefix: String,
     database: String,
     binary: Binary,
-    headers: Vec<Header>,
+    headers: Headers,
     messages: Topic,
     transactions: Topic,
     heartbeats: Topic,
@@ -203,7 +203,7 @@ impl Events {
             prefix: naming.prefix.clone(),
             database: settings.login.database.clone(),
             binary,
-            headers: if settings.has_context_headers { context.map(header).into() } else { Vec::new() },
+            headers: context.into_iter().filter(|_| settings.has_context_headers).map(header).collect(),
             messages: Topic::new(
                 &format!("{}.message", naming.prefix),
                 own("MessageKey", vec![prefix]),
@@ -251,7 +251,11 @@ impl Events {
             Value::Int64(place.now),
             Value::Int64(place.now.saturating_mul(1000)),
         ]);
-        let headers = event.header.into_iter().chain(self.headers.iter().cloned()).collect();
+        let headers = if event.headers.is_empty() {
+            self.headers.clone()
+        } else {
+            event.headers.into_iter().chain(self.headers.iter().cloned()).collect()
+        };
         Record {
             headers,
             ..Record::new(table.topic.clone(), event.key, Data::new(&table.envelope, envelope))

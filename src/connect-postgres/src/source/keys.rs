@@ -65,12 +65,12 @@ pub const KEYS: &[Key] = &[
     Key::optional("interval.handling.mode", Text, "The form of interval.").one_of(&["numeric", "string"]).or("numeric"),
     Key::optional("hstore.handling.mode", Text, "The form of hstore.").one_of(&["json", "map"]).or("json"),
     Key::optional("include.unknown.datatypes", Boolean, "Writes the text of other types as binary, instead of leaving the column out.").or("false"),
-    Key::optional("unavailable.value.placeholder", Text, "Stands for a large value that an update has not changed.").or(crate::UNAVAILABLE),
+    Key::optional("unavailable.value.placeholder", Text, "Stands for a large value that an update has not changed.").or(crate::unavailable::PLACEHOLDER),
     Key::optional("event.converting.failure.handling.mode", Text, "A value that does not fit its field fails the task, or becomes null.")
         .one_of(&["fail", "warn", "skip"]).or("warn"),
     Key::optional("schema.name.adjustment.mode", Text, "How names of schemas are made valid for Avro.").one_of(ADJUSTMENTS).or("none"),
     Key::optional("field.name.adjustment.mode", Text, "How names of fields are made valid for Avro.").one_of(ADJUSTMENTS).or("none"),
-    Key::optional("max.batch.size", Int, "The number of records after which a batch ends.").at_least(1).or("2048"),
+    Key::optional("max.batch.size", Int, "The number of records after which a batch ends. More than 64 count as 64.").at_least(1).or("2048"),
 ];
 
 /// Keys that would change the events or the database, each with the value that changes nothing.

@@ -5,8 +5,10 @@ mod changes;
 mod events;
 mod keys;
 mod names;
+mod partitions;
 mod pgoutput;
 mod position;
+mod reselect;
 mod settings;
 mod slot;
 mod snapshot;
@@ -28,7 +30,7 @@ use serde_json::{Value as Json, json};
 
 use self::events::{Events, Place};
 use self::pgoutput::parse_lsn;
-use self::position::{Phase, Position};
+use self::position::{Phase, Position, Stored};
 use self::settings::Settings;
 use self::snapshot::Snapshot;
 use self::stream::Stream;
@@ -81,8 +83,6 @@ struct Task {
     connection: Connection,
     /// Where the stream starts.
     position: Position,
-    /// What the slot had confirmed at the start. It must not go back.
-    slot_confirmed: pgoutput::Lsn,
     stage: Stage,
 }
 
@@ -96,7 +96,7 @@ impl Task {
             )
         };
         let stored = context.offset(&partition).filter(|offset| !offset.is_null());
-        let stored = stored.map(|offset| Position::from_offset(offset).ok_or_else(unusable)).transpose()?;
+        let stored = stored.map(|offset| Stored::from_offset(offset).ok_or_else(unusable)).transpose()?;
         let runtime = context.runtime;
         let mut connection = Connection::open(&runtime, &settings.login).await?;
         if let Some(sql) = &settings.initial_statements {
@@ -111,22 +111,14 @@ impl Task {
             )));
         }
         let (settings, run, position) = (Arc::new(settings), run_id(&runtime), Position::default());
-        let mut task = Task {
-            runtime,
-            settings,
-            run,
-            partition,
-            connection,
-            position,
-            slot_confirmed: 0,
-            stage: Stage::BeforeStream,
-        };
+        let mut task =
+            Task { runtime, settings, run, partition, connection, position, stage: Stage::BeforeStream };
         task.prepare(stored).await?;
         Ok(task)
     }
 
     /// Creates what is missing on the server, and begins the snapshot if one is needed.
-    async fn prepare(&mut self, stored: Option<Position>) -> Result<()> {
+    async fn prepare(&mut self, stored: Option<Stored>) -> Result<()> {
         let (runtime, settings, connection) = (&self.runtime, &self.settings, &mut self.connection);
         let streams = settings.snapshot.then_streams;
         let slot = if streams { slot::find(connection, settings).await? } else { None };
@@ -134,7 +126,12 @@ impl Task {
         if streams {
             slot::set_identities(connection, settings).await?;
             slot::publish(connection, settings).await?;
+            partitions::check(connection, settings).await?;
         }
+        if start.drops_slot {
+            slot::remove(connection, settings).await?;
+        }
+        let slot = slot.filter(|_| !start.drops_slot);
         // the exporting connection must live until the snapshot is imported
         let (mut exporter, mut exported, micros) = (None, None, now_micros(runtime));
         let commit = match (start.position, slot) {
@@ -153,11 +150,9 @@ impl Task {
                 lsn
             }
         };
-        self.slot_confirmed = slot.map_or(0, |slot| slot.confirmed);
-        // no error, since some releases of Debezium advance the slot of a quiet table without storing an offset
-        if self.slot_confirmed > commit {
+        if start.position.is_some() && stored.is_some_and(|stored| stored.position.commit < commit) {
             tracing::warn!(
-                "Another client has advanced the slot {} beyond the stored offset",
+                "The slot {} is beyond the stored offset; the changes continue from the slot",
                 settings.slot.name
             );
         }
@@ -169,6 +164,16 @@ impl Task {
             let snapshot = Snapshot::begin(connection, settings, exported.as_deref(), place).await?;
             self.position = Position { commit, change: None, phase: Phase::InSnapshot, micros };
             self.stage = Stage::Snapshot(Box::new(snapshot), Box::new(Events::new(settings, &self.run)));
+        }
+        Ok(())
+    }
+
+    /// Until the stream holds the slot, as during a long snapshot, another client can advance it.
+    async fn check_slot(&mut self) -> Result<()> {
+        let (slot, settings) = (slot::find(&mut self.connection, &self.settings).await?, &self.settings.slot);
+        if settings.checks_offset && slot.is_some_and(|slot| slot.confirmed > self.position.commit) {
+            let name = &settings.name;
+            return Err(Error::Retriable(format!("Another client has advanced the replication slot {name}")));
         }
         Ok(())
     }
@@ -194,6 +199,7 @@ impl Task {
                 );
                 let stream =
                     Stream::start(&self.runtime, connection, &self.settings, events, self.position).await?;
+                self.check_slot().await?;
                 self.stage = Stage::Stream(Box::new(stream));
                 (Vec::new(), None)
             }
@@ -220,9 +226,7 @@ impl Source for Task {
         Box::pin(async move {
             let stored = offsets.iter().rfind(|stored| stored.partition == self.partition);
             match (&mut self.stage, stored.and_then(|stored| Position::from_offset(&stored.offset))) {
-                (Stage::Stream(stream), Some(position)) => {
-                    stream.confirm(position.commit.max(self.slot_confirmed)).await
-                }
+                (Stage::Stream(stream), Some(position)) => stream.confirm(position.commit).await,
                 _ => Ok(()),
             }
         })

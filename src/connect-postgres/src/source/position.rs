@@ -15,6 +15,24 @@ pub struct Change {
     pub kind: &'static str,
 }
 
+/// The field that marks our offsets. We confirm only what is stored, so a slot beyond such an offset has lost changes.
+/// Some releases of Debezium advance the slot of a quiet table without storing an offset.
+const BOUNDS_SLOT: &str = "bounds_slot";
+
+/// The offset with which a task starts.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub struct Stored {
+    pub position: Position,
+    pub bounds_slot: bool,
+}
+
+impl Stored {
+    /// `None` if the offset has no position in the log.
+    pub fn from_offset(offset: &Json) -> Option<Stored> {
+        Some(Stored { position: Position::from_offset(offset)?, bounds_slot: offset[BOUNDS_SLOT] == true })
+    }
+}
+
 #[derive(Clone, Copy, PartialEq, Debug, Default)]
 pub enum Phase {
     InSnapshot,
@@ -66,7 +84,7 @@ impl Position {
 
     pub fn to_offset(self) -> Json {
         let Position { commit, micros, .. } = self;
-        match (self.phase, self.change) {
+        let mut offset = match (self.phase, self.change) {
             (Phase::Streaming, Some(Change { xid, lsn, number, kind })) => json!({
                 "lsn": lsn, "lsn_proc": lsn, "lsn_commit": commit, "lsn_events_processed": number,
                 "messageType": kind, "txId": xid, "ts_usec": micros,
@@ -81,7 +99,9 @@ impl Position {
                     "snapshot": "INITIAL", "snapshot_completed": is_over, "last_snapshot_record": is_over,
                 })
             }
-        }
+        };
+        offset[BOUNDS_SLOT] = true.into();
+        offset
     }
 
     /// Whether `change` is delivered. The server sends a transaction again from its begin.

@@ -12,6 +12,8 @@ use crate::connection::{Login, tls_refusal};
 
 /// The most characters of a mask, and the most decimal places of money.
 const MAX_WIDTH: usize = 1000;
+/// Records are converted fastest while they are in the processor's cache. A transaction holds many batches.
+const MAX_BATCH_RECORDS: usize = 64;
 
 /// A change to the values of a column.
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -167,7 +169,7 @@ impl Reader {
             is_strict: self.choice("event.converting.failure.handling.mode") == "fail",
             heartbeat: self.span("heartbeat.interval.ms"),
             heartbeat_query: self.given("heartbeat.action.query"),
-            batch_records: self.config.parse("max.batch.size").unwrap_or(1),
+            batch_records: self.config.parse("max.batch.size").unwrap_or(1).min(MAX_BATCH_RECORDS),
         }
     }
 

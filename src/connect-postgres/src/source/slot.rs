@@ -18,15 +18,19 @@ pub struct SlotState {
     /// The oldest log that it keeps; `None` if the server has invalidated the slot.
     pub restart: Option<Lsn>,
     pub confirmed: Lsn,
+    pub is_active: bool,
 }
 
 pub async fn find(connection: &mut Connection, settings: &Settings) -> Result<Option<SlotState>> {
     let name = &settings.slot.name;
+    // before Postgres 13 there is no wal_status
     let sql = format!(
-        "SELECT plugin, database = current_database(), restart_lsn, confirmed_flush_lsn FROM pg_replication_slots WHERE slot_name = {}",
+        "SELECT plugin, database = current_database(), restart_lsn, confirmed_flush_lsn, active, to_json(s) ->> 'wal_status' \
+         FROM pg_replication_slots s WHERE slot_name = {}",
         escape_literal(name)
     );
-    let Some([plugin, is_ours, restart, confirmed]) = connection.rows(&sql).await?.pop() else {
+    let Some([plugin, is_ours, restart, confirmed, active, status]) = connection.rows(&sql).await?.pop()
+    else {
         return Ok(None);
     };
     if is_ours != "t" {
@@ -42,7 +46,15 @@ pub async fn find(connection: &mut Connection, settings: &Settings) -> Result<Op
     }
     let confirmed = parse_lsn(&confirmed)
         .ok_or_else(|| Error::Retriable(format!("The replication slot {name} is still being created")))?;
-    Ok(Some(SlotState { restart: parse_lsn(&restart), confirmed }))
+    let restart = parse_lsn(&restart).filter(|_| status != "lost");
+    Ok(Some(SlotState { restart, confirmed, is_active: active == "t" }))
+}
+
+pub async fn remove(connection: &mut Connection, settings: &Settings) -> Result<()> {
+    let name = &settings.slot.name;
+    tracing::warn!("Dropping the replication slot {name}, which Postgres has invalidated");
+    connection.query(&format!("SELECT pg_drop_replication_slot({})", escape_literal(name))).await?;
+    Ok(())
 }
 
 /// Creates a slot on a replication connection. Returns its position and the name of a snapshot of exactly that

@@ -63,8 +63,10 @@ impl Snapshot {
             .map(|name| format!("SET TRANSACTION SNAPSHOT {};", escape_literal(name)))
             .unwrap_or_default();
         connection.query("BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY").await?;
+        // without row_security, a policy that would hide rows is an error
         let sql = format!(
             "{import} SET LOCAL statement_timeout = 0; SET LOCAL idle_in_transaction_session_timeout = 0; \
+             SET LOCAL row_security = off; \
              SELECT txid_snapshot_xmax(txid_current_snapshot()) % 4294967296"
         );
         let [xid] = connection.row(&sql).await?;
@@ -168,8 +170,13 @@ impl Reading {
             }
         }
         let image = self.table.image(&mut Tuple { cells, is_whole: true })?;
-        let event =
-            Event { operation: "r", key: image.key, before: Value::Null, after: image.value, header: None };
+        let event = Event {
+            operation: "r",
+            key: image.key,
+            before: Value::Null,
+            after: image.value,
+            headers: Vec::new(),
+        };
         Ok(events.change(&self.table, event, place, Value::Null))
     }
 }

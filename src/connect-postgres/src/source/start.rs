@@ -2,7 +2,7 @@
 
 use milena_connect_api::{Error, Result};
 
-use super::position::{Phase, Position};
+use super::position::{Phase, Position, Stored};
 use super::settings::Settings;
 use super::slot::SlotState;
 
@@ -12,39 +12,48 @@ pub struct Start {
     /// `None` if the stream starts where a new slot does. A repeated snapshot keeps the stored position:
     /// otherwise a row that was delivered and then deleted would never get its delete event.
     pub position: Option<Position>,
+    /// The server has invalidated the slot, so a new one replaces it.
+    pub drops_slot: bool,
 }
 
-pub fn decide(settings: &Settings, stored: Option<Position>, slot: Option<SlotState>) -> Result<Start> {
-    let (mode, name) = (&settings.snapshot, &settings.slot.name);
-    let is_unfinished = stored.is_none_or(|position| position.phase == Phase::InSnapshot);
+pub fn decide(settings: &Settings, stored: Option<Stored>, slot: Option<SlotState>) -> Result<Start> {
+    let (mode, name, checks) = (&settings.snapshot, &settings.slot.name, settings.slot.checks_offset);
+    let is_unfinished = stored.is_none_or(|stored| stored.position.phase == Phase::InSnapshot);
     let takes_snapshot = mode.always || (mode.at_first && is_unfinished);
-    if !mode.then_streams {
-        return Ok(Start { takes_snapshot, position: None });
-    }
-    let restart = slot.map(|slot| {
-        slot.restart.ok_or_else(|| {
-            Error::Fatal(format!("Postgres has removed the log that the replication slot {name} needs; drop the slot and take a new snapshot"))
-        })
-    });
-    let restart = restart.transpose()?;
-    let Some(position) = stored else {
-        let of_slot = slot.map(|slot| Position {
+    let start = |position| Ok(Start { takes_snapshot, position, drops_slot: false });
+    let after_loss = |reason: &str, drops_slot| {
+        if takes_snapshot || mode.after_loss {
+            return Ok(Start { takes_snapshot: true, position: None, drops_slot });
+        }
+        Err(Error::Fatal(format!(
+            "The replication slot {name} {reason}, so changes may be lost; \
+             set snapshot.mode=when_needed, or reset the offsets of the connector"
+        )))
+    };
+    match (stored, slot) {
+        _ if !mode.then_streams => start(None),
+        (_, Some(SlotState { restart: None, .. })) => after_loss("was invalidated by Postgres", true),
+        (None, slot) => start(slot.filter(|_| !takes_snapshot).map(|slot| Position {
             commit: slot.confirmed,
             phase: Phase::AfterSnapshot,
             ..Position::default()
-        });
-        return Ok(Start { takes_snapshot, position: of_slot.filter(|_| !takes_snapshot) });
-    };
-    if restart.is_some_and(|restart| restart <= position.commit || !settings.slot.checks_offset) {
-        Ok(Start { takes_snapshot, position: stored })
-    } else if takes_snapshot || mode.after_loss {
-        Ok(Start { takes_snapshot: true, position: None })
-    } else if settings.slot.checks_offset {
-        Err(Error::Fatal(format!(
-            "The replication slot {name} is missing or no longer has the stored offset, so changes may be lost; \
-             set snapshot.mode=when_needed, or reset the offsets of the connector"
-        )))
-    } else {
-        Ok(Start { takes_snapshot, position: None })
+        })),
+        (Some(Stored { position, bounds_slot }), Some(slot @ SlotState { restart: Some(restart), .. }))
+            if restart <= position.commit || !checks =>
+        {
+            if slot.confirmed <= position.commit || !bounds_slot || !checks {
+                // Postgres starts there anyway, and the slot must not go back
+                start(Some(Position { commit: position.commit.max(slot.confirmed), ..position }))
+            } else if slot.is_active {
+                // without transactions, the last owner of the task may still store offsets
+                Err(Error::Retriable(format!("Another client is reading the replication slot {name}")))
+            } else {
+                after_loss("was advanced beyond the stored offset, probably by another client", false)
+            }
+        }
+        (Some(_), _) if checks || mode.after_loss => {
+            after_loss("is missing or no longer has the stored offset", false)
+        }
+        (Some(_), _) => start(None),
     }
 }

@@ -9,11 +9,11 @@ use postgres_protocol::escape::escape_identifier;
 
 use super::changes::Changes;
 use super::events::Events;
-use super::pgoutput::{self, Lsn, Message, format_lsn};
+use super::pgoutput::{self, Cell, Lsn, Message, format_lsn};
 use super::position::Position;
 use super::settings::Settings;
 use super::table::Table;
-use super::{BATCH_BYTES, POLL_TIME, catalog, now_micros};
+use super::{BATCH_BYTES, POLL_TIME, catalog, now_micros, partitions, reselect};
 use crate::connection::{Connection, READ_BYTES};
 use crate::frame::Failure;
 
@@ -37,6 +37,8 @@ pub struct Stream {
     reported: Option<(Position, Duration)>,
     /// The server waits for a confirmation, for example to shut down.
     is_awaited: bool,
+    /// The bytes of the last read.
+    last_read: usize,
     silence: Duration,
     next_status: Duration,
     next_heartbeat: Duration,
@@ -70,6 +72,7 @@ impl Stream {
             confirmed: 0,
             reported: None,
             is_awaited: false,
+            last_read: 0,
             silence: Duration::ZERO,
             next_status: Duration::ZERO,
             next_heartbeat: Duration::ZERO,
@@ -106,7 +109,7 @@ impl Stream {
 
     async fn collect(&mut self, catalog: &mut Connection, start: Duration) -> Result<()> {
         let heartbeat = self.settings.heartbeat.map_or(Duration::MAX, |_| self.next_heartbeat);
-        let (mut end, mut bytes, mut last_read) = (heartbeat.clamp(start + PAUSE, start + POLL_TIME), 0, 0);
+        let (mut end, mut bytes) = (heartbeat.clamp(start + PAUSE, start + POLL_TIME), 0);
         loop {
             self.changes.output.place.now = now_micros(&self.runtime);
             while let Some(frame) = self.connection.buffered()? {
@@ -126,13 +129,13 @@ impl Stream {
             if now >= end {
                 return Ok(());
             }
-            if last_read < READ_BYTES / 4 && has_records {
+            if self.last_read < READ_BYTES / 4 && has_records {
                 self.runtime.sleep(PAUSE).await;
             }
             let wait = if has_records { PAUSE } else { end - now };
-            last_read = self.connection.fill(wait).await?;
-            self.silence = if last_read == 0 { self.silence + wait } else { Duration::ZERO };
-            if last_read == 0 {
+            self.last_read = self.connection.fill(wait).await?;
+            self.silence = if self.last_read == 0 { self.silence + wait } else { Duration::ZERO };
+            if self.last_read == 0 {
                 return if self.silence > MAX_SILENCE {
                     Err(self.connection.silence().into())
                 } else {
@@ -153,8 +156,21 @@ impl Stream {
                 let definition = catalog::definition(catalog, relation, &self.settings.modes).await?;
                 self.changes.define(oid, Some(Table::new(definition, &self.settings)?));
             }
-            Message::Relation(relation) => self.changes.define(relation.oid, None),
+            Message::Relation(relation) => {
+                partitions::check_uncaptured(catalog, &self.settings, relation.oid).await?;
+                self.changes.define(relation.oid, None);
+            }
             message => {
+                let found = match (self.changes.incomplete_create(&message), self.changes.output.place.xid) {
+                    (Some((table, new)), Some(xid)) => {
+                        reselect::missing_values(&self.runtime, catalog, table, xid, &new).await?
+                    }
+                    _ => Vec::new(),
+                };
+                let mut message = message;
+                if let Message::Row { new: Some(new), .. } = &mut message {
+                    found.iter().for_each(|(column, text)| new.cells[*column] = Cell::Text(text));
+                }
                 self.is_awaited |= message == Message::Keepalive { wants_reply: true };
                 self.changes.apply(lsn, message)?;
             }

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use milena_connect_api::{Data, Error, Field, Result, Schema, Type, Value};
+use milena_connect_api::{Data, Error, Field, Header, Result, Schema, Type, Value};
 
 use super::events;
 use super::names::{self, matches_any};
 use super::pgoutput::{Cell, Tuple};
 use super::settings::{Mask, Settings};
 use super::types::Kind;
+use crate::unavailable::{HEADER_PREFIX, is_placeholder};
 
 #[derive(Clone, PartialEq, Debug)]
 pub struct Column {
@@ -40,6 +41,7 @@ impl Definition {
 /// How a column becomes a field.
 struct Reading {
     column: usize,
+    field: String,
     kind: Kind,
     mask: Option<Mask>,
     /// For a required field, its value if the server has not sent the column.
@@ -55,12 +57,15 @@ pub struct Table {
     key: Vec<Reading>,
     value: Vec<Reading>,
     has_warned: bool,
+    has_warned_of_unchanged: bool,
 }
 
 /// A row of an event.
 pub struct Image {
     pub key: Data,
     pub value: Value,
+    /// One for each field that is unavailable, if its value does not show that.
+    pub headers: Vec<Header>,
 }
 
 impl Table {
@@ -109,6 +114,7 @@ impl Table {
             key,
             value,
             has_warned: false,
+            has_warned_of_unchanged: false,
         })
     }
 
@@ -117,9 +123,14 @@ impl Table {
         self.key.iter().chain(&self.value).any(|reading| reading.column == column)
     }
 
+    /// The positions of the columns of the key.
+    pub fn key_columns(&self) -> impl Iterator<Item = usize> + Clone {
+        self.key.iter().map(|reading| reading.column)
+    }
+
     /// Whether an update has changed the key. A replica identity without the key does not tell.
     pub fn has_new_key(&self, old: &Tuple, new: &Tuple) -> bool {
-        let mut columns = self.key.iter().map(|reading| reading.column);
+        let mut columns = self.key_columns();
         (old.is_whole || columns.clone().all(|column| old.cells.get(column) != Some(&Cell::Null)))
             && columns.any(|column| old.cells.get(column) != new.cells.get(column))
     }
@@ -137,13 +148,35 @@ impl Table {
                 .key_schema
                 .as_ref()
                 .map(|schema| self.fields(&self.key, tuple).map(|key| Data::new(schema, key)));
-            match key.transpose().and_then(|key| {
-                Ok(Image { key: key.unwrap_or_default(), value: self.fields(&self.value, tuple)? })
-            }) {
-                Ok(image) => return Ok(image),
+            match key.transpose().and_then(|key| Ok((key, self.fields(&self.value, tuple)?))) {
+                Ok((key, value)) => {
+                    let headers = self.unavailable(tuple, &value);
+                    return Ok(Image { key: key.unwrap_or_default(), value, headers });
+                }
                 Err(column) => self.make_fit(column, &mut tuple.cells[column])?,
             }
         }
+    }
+
+    fn unavailable(&mut self, tuple: &Tuple, value: &Value) -> Vec<Header> {
+        let (Value::Struct(values), mut headers) = (value, Vec::new()) else { return Vec::new() };
+        for (reading, value) in self.value.iter().zip(values) {
+            if tuple.cells[reading.column] != Cell::Unchanged || is_placeholder(value) {
+                continue;
+            }
+            let name = format!("{HEADER_PREFIX}{}", reading.field);
+            if reading.kind.unavailable(&self.settings.modes).is_none()
+                && !std::mem::replace(&mut self.has_warned_of_unchanged, true)
+            {
+                tracing::warn!(
+                    "An update of {} has left a large value unchanged, whose field cannot hold a placeholder. \
+                     A consumer that ignores the header {name} needs REPLICA IDENTITY FULL.",
+                    self.definition.id()
+                );
+            }
+            headers.push(Header { name, value: Data::schemaless(Value::Boolean(true)) });
+        }
+        headers
     }
 
     /// Fails with the first column that does not fit its field.
@@ -213,10 +246,8 @@ fn reading(
         Some(Mask::Truncate(length)) => schema.with_parameter("truncateLength", length.to_string()),
         None => schema,
     };
-    Some((
-        Reading { column: index, kind, mask, required },
-        Field::new(settings.naming.fields.apply(&column.name, false), schema),
-    ))
+    let field = Field::new(settings.naming.fields.apply(&column.name, false), schema);
+    Some((Reading { column: index, field: field.name.clone(), kind, mask, required }, field))
 }
 
 fn masked(value: Value, mask: Mask) -> Value {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use milena_connect_api::{Config, Record, Value};
+use milena_connect_api::{Config, Error, Record, Value};
 use proptest::prelude::*;
 use serde_json::json;
 
@@ -12,12 +12,12 @@ use super::changes::Changes;
 use super::events::Events;
 use super::names::{self, Adjustment};
 use super::pgoutput::{self, Cell, Lsn, Message, Operation, Relation, RelationColumn, Tuple};
-use super::position::{Phase, Position};
+use super::position::{Phase, Position, Stored};
 use super::settings::Settings;
 use super::slot::SlotState;
-use super::start;
 use super::table::{Column, Definition, Table};
 use super::types::Kind;
+use super::{partitions, start};
 use crate::frame;
 
 /// From `key=value` separated by spaces.
@@ -88,7 +88,10 @@ fn a_changed_key_gives_a_delete_a_tombstone_and_a_create() {
     let expected = [(text("d"), key(1), new.clone()), (Value::Null, key(1), new), (text("c"), key(2), old)];
     assert_eq!(records.iter().map(summary).collect::<Vec<_>>(), expected);
     assert_eq!(field(&records[0], "before"), &Value::Struct(vec![Value::Int32(1), text("")]));
-    assert_eq!(field(&records[2], "after"), &Value::Struct(vec![Value::Int32(2), text(crate::UNAVAILABLE)]));
+    assert_eq!(
+        field(&records[2], "after"),
+        &Value::Struct(vec![Value::Int32(2), text(crate::unavailable::PLACEHOLDER)])
+    );
 }
 
 #[test]
@@ -206,8 +209,13 @@ fn the_offsets_of_debezium_are_understood() {
 #[test]
 fn the_mode_the_offset_and_the_slot_decide_on_a_snapshot() {
     let decide = |mode: &str, phase: Option<Phase>, restart: Option<Lsn>| {
-        let stored = phase.map(|phase| Position { commit: 50, phase, ..Position::default() });
-        let slot = restart.map(|restart| SlotState { restart: Some(restart), confirmed: restart + 1 });
+        let position = |phase| Position { commit: 50, phase, ..Position::default() };
+        let stored = phase.and_then(|phase| Stored::from_offset(&position(phase).to_offset()));
+        let slot = restart.map(|restart| SlotState {
+            restart: Some(restart),
+            confirmed: restart + 1,
+            is_active: false,
+        });
         let start = start::decide(&settings(&format!("snapshot.mode={mode}")), stored, slot).ok()?;
         Some((start.takes_snapshot, start.position.map(|position| position.commit)))
     };
@@ -220,6 +228,63 @@ fn the_mode_the_offset_and_the_slot_decide_on_a_snapshot() {
     assert_eq!(decide("always", Some(Phase::Streaming), Some(40)), Some((true, Some(50))));
     assert_eq!(decide("no_data", None, Some(40)), Some((false, Some(41))));
     assert_eq!(decide("initial_only", Some(Phase::AfterSnapshot), None), Some((false, None)));
+}
+
+#[test]
+fn a_slot_that_has_lost_changes_needs_a_snapshot() {
+    let ours = Position { commit: 50, ..Position::default() }.to_offset();
+    let decide = |mode: &str, offset, restart, is_active| {
+        let slot = SlotState { restart, confirmed: 60, is_active };
+        start::decide(&settings(&format!("snapshot.mode={mode}")), Stored::from_offset(offset), Some(slot))
+            .map(|start| {
+                (start.takes_snapshot, start.position.map(|position| position.commit), start.drops_slot)
+            })
+    };
+    assert!(
+        matches!(decide("initial", &ours, Some(40), false), Err(Error::Fatal(text)) if text.contains("advanced"))
+    );
+    assert!(matches!(decide("when_needed", &ours, Some(40), true), Err(Error::Retriable(_))));
+    assert_eq!(decide("when_needed", &ours, Some(40), false).ok(), Some((true, None, false)));
+    assert!(
+        matches!(decide("initial", &ours, None, false), Err(Error::Fatal(text)) if text.contains("invalidated"))
+    );
+    assert_eq!(decide("when_needed", &ours, None, false).ok(), Some((true, None, true)));
+    let debeziums = json!({"lsn": 50});
+    assert_eq!(decide("initial", &debeziums, Some(40), false).ok(), Some((false, Some(60), false)));
+}
+
+#[test]
+fn a_partitioned_table_must_be_captured_under_a_published_name() {
+    let name = |table: &str| ("public".to_owned(), table.to_owned());
+    let lineage = [(name("t_1"), name("t")), (name("t_2"), name("t"))];
+    let cure = |line: &str, published: &[&str]| {
+        let published = published.iter().map(|table| name(table)).collect();
+        let error = partitions::judge(&settings(line), &lineage, &published).err()?;
+        error.to_string().rsplit(' ').next().map(str::to_owned)
+    };
+    assert_eq!(cure("table.include.list=public.t", &["t_1", "t_2"]).as_deref(), Some("true)"));
+    assert_eq!(cure("table.include.list=public.t_1", &["t"]).as_deref(), Some("false)"));
+    assert_eq!(cure("table.include.list=public.t", &["t"]), None);
+    assert_eq!(cure("table.exclude.list=public.t_1", &["t_1", "t_2"]), None);
+    assert_eq!([cure("", &["t"]), cure("", &["t_1", "t_2"])], [None, None]);
+}
+
+#[test]
+fn an_outage_behind_pgbouncer_is_retried() {
+    let failure = frame::Failure::from_response(b"SFATAL\0C08P01\0Mquery_wait_timeout\0\0");
+    assert!(matches!(failure.into(), Error::Retriable(_)));
+}
+
+#[test]
+fn a_header_names_an_unchanged_value_whose_placeholder_is_cut_or_replaced() {
+    let headers = |line: &str| {
+        let update = row(1, Some("1"), Some([Cell::Text("1"), Cell::Unchanged]));
+        let record = records(&format!("extended.headers.enabled=false {line}"), update).remove(0);
+        record.headers.iter().map(|header| header.name.clone()).collect::<Vec<_>>()
+    };
+    assert!(headers("").is_empty());
+    assert_eq!(headers("column.truncate.to.5.chars=.*note"), ["__milena.unavailable.note"]);
+    assert_eq!(headers("unavailable.value.placeholder=gone"), ["__milena.unavailable.note"]);
 }
 
 #[test]

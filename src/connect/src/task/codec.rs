@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use milena_connect_api::{Config, Data, Error, Header, Origin, Record, Result};
+use milena_connect_api::{Config, Data, Error, Header, Headers, Origin, Record, Result};
 use milena_connect_convert::{Converter, HeaderConverter, Transforms};
 use milena_types::Instant;
 
@@ -34,6 +34,8 @@ pub(super) struct Codec<'t> {
     key: Converter,
     value: Converter,
     headers: HeaderConverter,
+    /// The last headers with their bytes. Many sources give all records the same ones.
+    last_headers: (Headers, Vec<milena_client::Header>),
     transforms: Transforms,
     /// `errors.retry.timeout`; `None`: without limit.
     retry_timeout: Option<Duration>,
@@ -66,6 +68,7 @@ impl<'t> Codec<'t> {
             key: Converter::new(task.runtime(), key.0, &key.1, true)?,
             value: Converter::new(task.runtime(), value.0, &value.1, false)?,
             headers: HeaderConverter::new(headers.0, &headers.1)?,
+            last_headers: Default::default(),
             transforms: Transforms::new(config)?,
             retry_timeout: config.parse("errors.retry.timeout").ok().map(Duration::from_millis),
             tolerates: is(config, "errors.tolerance", "all"),
@@ -82,11 +85,15 @@ impl<'t> Codec<'t> {
     }
 
     pub async fn encode(&mut self, record: &Record) -> Step<Encoded> {
-        let mut headers = Vec::with_capacity(record.headers.len());
-        for Header { name, value } in &record.headers {
-            let value = self.headers.encode(value).map_err(|error| self.header_rejection(error))?;
-            headers.push(milena_client::Header { key: name.clone().into(), value });
+        if !record.headers.is_shared_with(&self.last_headers.0) {
+            let mut headers = Vec::with_capacity(record.headers.len());
+            for Header { name, value } in record.headers.iter() {
+                let value = self.headers.encode(value).map_err(|error| self.header_rejection(error))?;
+                headers.push(milena_client::Header { key: name.clone().into(), value });
+            }
+            self.last_headers = (record.headers.clone(), headers);
         }
+        let headers = self.last_headers.1.clone();
         let key = self.encode_part(true, &record.topic, &record.key).await?;
         Ok((key, self.encode_part(false, &record.topic, &record.value).await?, headers))
     }
@@ -103,7 +110,7 @@ impl<'t> Codec<'t> {
             timestamp: Some(raw.timestamp.get()).filter(|timestamp| *timestamp >= 0),
             key: self.decode_part(true, &origin.topic, &raw.key).await?,
             value: self.decode_part(false, &origin.topic, &raw.value).await?,
-            headers,
+            headers: headers.into(),
         })
     }
 

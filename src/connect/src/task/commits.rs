@@ -10,7 +10,7 @@ use milena_client::{
     TransactionalProducer, partition_of_key,
 };
 use milena_connect_api::{Offsets, Result};
-use milena_runtime::sync::mpsc;
+use milena_runtime::sync::{OwnedSemaphorePermit, mpsc};
 use milena_runtime::{Shared, select};
 use milena_types::Instant;
 
@@ -30,8 +30,8 @@ pub(super) struct Outgoing {
     pub payload: Payload,
 }
 
-/// The result of one poll.
-pub(super) type Converted = (Vec<Outgoing>, Offsets);
+/// The result of one poll, and the room that it takes in the queue.
+pub(super) type Converted = (Vec<Outgoing>, Offsets, OwnedSemaphorePermit);
 
 pub(super) enum Output {
     Transactions(Box<TransactionalProducer>),
@@ -142,8 +142,11 @@ impl Writer<'_> {
             };
             let deadline = earliest.max(runtime.clock.now().after(self.interval));
             let (mut next, mut offsets) = (Some(first), Offsets::new());
-            while let Some((records, newer)) = next {
+            while let Some((records, newer, room)) = next {
+                drop(room);
                 router.send(&mut commit, records).await?;
+                // a long transaction has many polls, most often of one partition
+                offsets.pop_if(|last| newer.iter().any(|position| position.partition == last.partition));
                 offsets.extend(newer);
                 if runtime.clock.now() >= deadline {
                     break;

@@ -6,6 +6,7 @@ use milena_types::ErrorCode;
 
 use super::Task;
 use super::codec::Rejection;
+use crate::security::Role;
 use crate::clients::ClientSettings;
 use crate::failure::Failure;
 use crate::store::{default_replication_factor, ensure_topic};
@@ -27,15 +28,19 @@ impl DeadLetters {
     ) -> Result<Option<DeadLetters>> {
         let Some(name) = config.get(DEAD_LETTERS).filter(|name| !name.is_empty()) else { return Ok(None) };
         let topic = TopicName::new(name).map_err(|error| Error::Fatal(error.to_string()))?;
-        let client = task.client(&settings.producer_client);
-        match client.describe_topics(std::slice::from_ref(&topic)).await {
+        let client = task.worker.client_of(Role::Producer, config, &settings.producer_client).await?;
+        let admin = match Role::Admin.security(&task.worker.config.values, config) {
+            Some(_) => task.worker.admin_of(config).await?,
+            None => client.clone(),
+        };
+        match admin.describe_topics(std::slice::from_ref(&topic)).await {
             Ok(_) => {}
             Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {
                 let factor = match config.parse("errors.deadletterqueue.topic.replication.factor") {
                     Ok(factor) => factor,
-                    Err(_) => default_replication_factor(&client).await?,
+                    Err(_) => default_replication_factor(&admin).await?,
                 };
-                ensure_topic(&client, NewTopic::new(name, 1, factor)).await?;
+                ensure_topic(&admin, NewTopic::new(name, 1, factor)).await?;
             }
             Err(error) => return Err(error.into_error()),
         }

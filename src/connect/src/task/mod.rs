@@ -9,7 +9,7 @@ mod source;
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_client::{Client, ClientConfig, TopicName};
+use milena_client::TopicName;
 use milena_connect_api::{Config, Context, Error, Offsets, Open, Result};
 use milena_runtime::{Runtime, Shared, Signal, select};
 
@@ -174,10 +174,6 @@ impl Task {
         settings.apply(config, "override.");
         settings.reconcile(is_transactional);
         settings
-    }
-
-    fn client(&self, settings: &ClientConfig) -> Client {
-        Client::new(self.runtime(), self.worker.config.bootstrap.clone(), settings.clone())
     }
 
     /// `text` without secrets, and short enough for the status topic.

@@ -6,13 +6,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_client::{Consumer, ConsumerConfig, ConsumerEvent, Record, RecordBatch};
-use milena_connect_api::{Config, Context, Error, Opening, Origin, Result, Sink, SinkRecord, Value};
+use milena_connect_api::{Config, Context, Error, Opening, Origin, Result, Sink, SinkRecord};
+use milena_connect_convert::value_weight;
 use milena_runtime::select;
 use milena_types::Instant;
 
 use super::codec::{Codec, Rejection};
 use super::dead_letters::DeadLetters;
 use super::{Task, sink_group};
+use crate::security::Role;
 use crate::failure::{Failure, unavailable};
 use crate::topic_creation::whole_match;
 
@@ -46,7 +48,7 @@ impl<'t> Running<'t> {
         let dead_letters = DeadLetters::open(task, config, &settings).await?;
         let sink = open(task.context(config, Vec::new())).await?;
         let group = Some(sink_group(&task.id.connector, config));
-        let client = task.client(&settings.consumer_client);
+        let client = task.worker.client_of(Role::Consumer, config, &settings.consumer_client).await?;
         let consumer = Consumer::new(&client, ConsumerConfig { group, ..settings.consumer });
         let subscribed = match config.get("topics.regex").filter(|pattern| !pattern.is_empty()) {
             Some(pattern) => {
@@ -104,7 +106,7 @@ impl<'t> Running<'t> {
                 Ok(Some(record)) => {
                     let headers = record.headers.iter().map(|header| &header.value);
                     let parts = headers.chain([&record.key, &record.value]);
-                    bytes += parts.map(|data| memory(&data.value)).sum::<usize>();
+                    bytes += parts.map(|data| value_weight(&data.value)).sum::<usize>();
                     records.push(SinkRecord { record, origin });
                     sources.push(raw);
                 }
@@ -156,16 +158,4 @@ impl<'t> Running<'t> {
         self.task.progressed();
         Ok(())
     }
-}
-
-/// About the bytes that `value` takes.
-fn memory(value: &Value) -> usize {
-    let inner = match value {
-        Value::String(text) => text.len(),
-        Value::Bytes(bytes) => bytes.len(),
-        Value::Array(items) | Value::Struct(items) => items.iter().map(memory).sum(),
-        Value::Map(entries) => entries.iter().map(|(key, value)| memory(key) + memory(value)).sum(),
-        _ => 0,
-    };
-    size_of::<Value>() + inner
 }

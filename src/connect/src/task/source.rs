@@ -12,7 +12,7 @@ use milena_client::{
     Client, PartitionIndex, Payload, Producer, Timestamp, TopicName, TransactionConfig, TransactionalProducer,
 };
 use milena_connect_api::{Config, Context, Error, Offsets, Opening, Record, Result, Source};
-use milena_runtime::sync::mpsc;
+use milena_runtime::sync::{Semaphore, mpsc};
 use milena_runtime::{Shared, select};
 use milena_types::ErrorCode;
 
@@ -21,14 +21,16 @@ use super::codec::{Codec, Rejection};
 use super::commits::{Converted, Outgoing, Output, Writer};
 use crate::change::Change;
 use crate::failure::{Failure, unavailable};
+use crate::security::Role;
 use crate::settings::is;
 use crate::store::configs::{Configs, Target};
 use crate::store::ensure_topic;
 use crate::store::offsets::latest;
 use crate::topic_creation::TopicCreation;
 
-/// The converted batches that wait for the next transaction.
-const QUEUED_BATCHES_MAX: usize = 2;
+/// The converted batches that wait for the next transaction. One counts as at most half of the bytes.
+const QUEUED_BATCHES_MAX: usize = 128;
+const QUEUED_BYTES_MAX: usize = 4 << 20;
 const KNOWN_TOPICS_MAX: usize = 10_000;
 
 pub(super) async fn run(
@@ -59,7 +61,8 @@ async fn prepare<'t>(
     is_exact: bool,
 ) -> Result<(Reader<'t>, Writer<'t>)> {
     let (worker, settings) = (&task.worker, task.client_settings(config, is_exact));
-    let (codec, client) = (Codec::new(task, config)?, task.client(&settings.producer_client));
+    let codec = Codec::new(task, config)?;
+    let client = worker.client_of(Role::Producer, config, &settings.producer_client).await?;
     let interval = config.parse("transaction.boundary.interval.ms").map(Duration::from_millis);
     let interval = interval.unwrap_or(worker.config.flush_interval);
     let interval =
@@ -85,6 +88,7 @@ async fn prepare<'t>(
         source: open(task.context(config, latest(offsets))).await?,
         codec,
         creation: creation.filter(|_| worker.config.values.flag("topic.creation.enable")),
+        admin: worker.admin_of(config).await?,
         topics: BTreeMap::new(),
         record_bytes_max,
         shows_records: config.flag("errors.log.include.messages") && config.flag("errors.log.enable"),
@@ -131,6 +135,7 @@ struct Reader<'t> {
     source: Box<dyn Source>,
     codec: Codec<'t>,
     creation: Option<TopicCreation>,
+    admin: Client,
     /// The topics that need not be created.
     topics: BTreeMap<Arc<str>, TopicName>,
     record_bytes_max: usize,
@@ -141,6 +146,7 @@ struct Reader<'t> {
 
 impl Reader<'_> {
     async fn run(mut self, queue: mpsc::Sender<Converted>) -> Result<()> {
+        let rooms = Arc::new(Semaphore::new(QUEUED_BYTES_MAX));
         loop {
             let committed = self.committed.with_now(std::mem::take);
             if !committed.is_empty() {
@@ -163,7 +169,12 @@ impl Reader<'_> {
             used.extend(records.chunk_by(|one, next| one.topic == next.topic).map(|run| &run[0].topic));
             used.into_iter().for_each(|topic| self.task.uses(topic));
             if !records.is_empty() || !batch.offsets.is_empty() {
-                queue.send((records, batch.offsets)).await.map_err(unavailable)?;
+                let bytes: usize = records.iter().map(|record| record.payload.size_max()).sum();
+                let room = rooms.clone().acquire_many_owned(bytes.min(QUEUED_BYTES_MAX / 2) as u32).await;
+                queue
+                    .send((records, batch.offsets, room.map_err(unavailable)?))
+                    .await
+                    .map_err(unavailable)?;
             }
             self.task.runtime().tasks.yield_now().await;
         }
@@ -196,7 +207,7 @@ impl Reader<'_> {
     async fn add_topic(&mut self, name: &Arc<str>) -> Result<TopicName> {
         let topic = TopicName::new(name).map_err(|error| Error::Data(error.to_string()))?;
         if let Some(creation) = &self.creation {
-            let client = &self.task.worker.client;
+            let client = &self.admin;
             match client.describe_topics(std::slice::from_ref(&topic)).await {
                 Ok(_) => {}
                 Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {

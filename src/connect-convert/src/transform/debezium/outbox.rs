@@ -149,12 +149,15 @@ impl Outbox {
         record.partition = None;
         record
             .headers
+            .to_mut()
             .push(Header { name: "id".into(), value: self.configured(row, "table.field.event.id")? });
         let mut beside = Vec::new();
         for (name, place, alias) in &self.additions {
             match (column(row, name), place) {
                 (Err(_), _) if self.is("table.field.additional.missing", "ignore") => {}
-                (value, Place::Header) => record.headers.push(Header { name: alias.clone(), value: value? }),
+                (value, Place::Header) => {
+                    record.headers.to_mut().push(Header { name: alias.clone(), value: value? })
+                }
                 (value, Place::Envelope) => beside.push((alias.as_str(), value?)),
                 (value, Place::Partition) => record.partition = int32(value?, "partition")?,
             }

@@ -166,6 +166,7 @@ fn build(config: &Config) -> Built {
             };
             record
                 .headers
+                .to_mut()
                 .extend(unwrap.headers.iter().filter(|addition| addition.field == "op").map(header));
             return Ok(unwrap.keeps_tombstones);
         }
@@ -199,10 +200,10 @@ impl Unwrap {
         if is_delete && (self.delete == Delete::Drop || *at(&event, row.position) == Value::Null) {
             return Ok(false);
         }
-        record.headers.extend(plan.headers.iter().map(|(field, path)| Header {
-            name: field.name.clone(),
-            value: Data::new(&field.schema, follow(&event, path)),
-        }));
+        for (field, path) in &plan.headers {
+            let value = Data::new(&field.schema, follow(&event, path));
+            record.headers.to_mut().push(Header { name: field.name.clone(), value });
+        }
         if !self.route_by.is_empty() {
             let found = field((&row.schema, at(&event, row.position)), &self.route_by);
             match found.map(|(_, value)| value) {

@@ -1,0 +1,69 @@
+//! Reads the large values of a row whose key has changed. The server does not send them, but the change becomes
+//! a delete and a create, after which no consumer has them any more.
+
+use std::time::Duration;
+
+use milena_connect_api::Result;
+use milena_runtime::Runtime;
+use postgres_protocol::escape::{escape_identifier, escape_literal};
+
+use super::pgoutput::{Cell, Tuple};
+use super::table::Table;
+use crate::connection::Connection;
+use crate::qualified;
+
+/// The server can send a transaction before other sessions see it, for example while it waits for a standby.
+const VISIBILITY_PAUSE: Duration = Duration::from_millis(100);
+const VISIBILITY_ATTEMPTS: u32 = 100;
+
+/// The present text of each column that `new` lacks, by position. Empty if the row has been deleted or has changed
+/// its key again, which later events say.
+pub async fn missing_values(
+    runtime: &Runtime,
+    connection: &mut Connection,
+    table: &Table,
+    xid: u32,
+    new: &Tuple<'_>,
+) -> Result<Vec<(usize, String)>> {
+    let definition = &table.definition;
+    let name = |column: usize| escape_identifier(&definition.columns[column].name);
+    let is_missing =
+        |column: &usize| new.cells.get(*column) == Some(&Cell::Unchanged) && table.reads(*column);
+    let missing: Vec<usize> = (0..definition.columns.len()).filter(is_missing).collect();
+    if missing.is_empty() {
+        return Ok(Vec::new());
+    }
+    let equals = |column: usize| match new.cells.get(column) {
+        Some(Cell::Text(text)) => Some(format!("{} = {}", name(column), escape_literal(text))),
+        _ => None,
+    };
+    let Some(conditions) = table.key_columns().map(equals).collect::<Option<Vec<_>>>() else {
+        return Ok(Vec::new());
+    };
+    let is_running = format!("SELECT true FROM pg_locks WHERE transactionid = '{xid}' AND granted");
+    for _ in 0..VISIBILITY_ATTEMPTS {
+        if connection.query(&is_running).await?.is_empty() {
+            break;
+        }
+        runtime.sleep(VISIBILITY_PAUSE).await;
+    }
+    let list: Vec<String> =
+        missing.iter().map(|&column| format!("num_nulls({0}), {0}", name(column))).collect();
+    let sql = format!(
+        "SELECT {} FROM {} WHERE {} LIMIT 2",
+        list.join(", "),
+        qualified(&definition.schema, &definition.name),
+        conditions.join(" AND ")
+    );
+    let rows = match connection.query(&sql).await {
+        // the table has been altered since, or the user may not read it
+        Err(failure) if failure.is_one_of(&["22", "3F", "42"]) => Vec::new(),
+        other => other?,
+    };
+    let Ok([row]) = <[_; 1]>::try_from(rows) else { return Ok(Vec::new()) };
+    let values = missing.into_iter().zip(row.as_chunks::<2>().0);
+    Ok(values
+        .filter(|(_, [nulls, _])| nulls == "0")
+        .map(|(column, [_, text])| (column, text.clone()))
+        .collect())
+}
