@@ -44,11 +44,13 @@ def run_changes(stack, kinds):
 
 
 def comparable(topic, records):
-    """Without what depends on the moment at which a connector ran."""
+    """Without what depends on the moment at which a connector ran, and without the header that only Milena has."""
     records = records[:1] if "heartbeat" in topic else records
     for record in records:
         if record["headers"][-2:-1] == ["__debezium.context.runId"]:
             record["headers"][-1] = len(record["headers"][-1])
+        pairs = zip(record["headers"][::2], record["headers"][1::2])
+        record["headers"] = [part for pair in pairs if not pair[0].startswith("__milena.unavailable.") for part in pair]
         payload = record["value"]["payload"] if record["value"] else {}
         if "status" not in payload:
             payload.update({key: type(payload[key]).__name__ for key in ("ts_ms", "ts_us", "ts_ns") if key in payload})
@@ -124,7 +126,7 @@ def write_cases(postgres, topics):
 
 def takeover(stack):
     """Each worker is killed in the middle of one large transaction, whose rows share positions in the log."""
-    postgres, broker, rows = Postgres(stack), Broker(stack), 60_000
+    postgres, broker, rows = Postgres(stack), Broker(stack), 100_000
     postgres.sql("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (0)")
     settings = {"exactly_once_source_support": "enabled", **NO_SCHEMAS}
     first = Debezium(stack, broker, **settings)
@@ -134,8 +136,7 @@ def takeover(stack):
     reached = 0
     for make, following in ((lambda: first, "Milena"), (lambda: Worker(stack, broker, **settings), "Milena"), (lambda: Worker(stack, broker, **settings), "Debezium")):
         worker = make()
-        until(f"{worker.name} writes", lambda: worker.check("shop") and broker.end_offset("shop.public.t") > reached + 3000, 0.05)
-        worker.kill()
+        worker.kill_when(f"{worker.name} writes", lambda: broker.end_offset("shop.public.t") > reached + 3000)
         reached, delivered = broker.end_offset("shop.public.t"), len(broker.read("shop.public.t"))
         expect("it was killed within the transaction", delivered < rows, True)
         print(f"takeover: {worker.name} was killed after {delivered} of {rows} rows; {following} continues")
@@ -150,6 +151,8 @@ def takeover(stack):
 
 ORDERS = """
 CREATE TABLE {table} (id bigint PRIMARY KEY, customer int NOT NULL, status varchar(20), total numeric(12,2), placed timestamptz, paid boolean, token uuid, note text);
+CREATE PUBLICATION {table} FOR TABLE {table};
+{slots}
 DO $$ BEGIN FOR part IN 0..{rows} / 100 - 1 LOOP
   INSERT INTO {table} SELECT n, n % 9973, 'shipped', n % 100000 / 100.0, clock_timestamp(), n % 2 = 0, md5(n::text)::uuid, 'note ' || md5(n::text)
     FROM generate_series(part * 100 + 1, part * 100 + 100) n;
@@ -158,36 +161,56 @@ END LOOP; END $$;
 """
 
 
+# A loaded machine must not end sessions or transactions, since the repeated work would be counted.
+PATIENT = {"session_timeout_ms": 600_000, "rebalance_timeout_ms": 900_000, "request_timeout_ms": 900_000, "offset_flush_timeout_ms": 600_000}
+STALL_SECONDS = 1800
+
+
+def copy_table(postgres, broker, worker, table, count, phase):
+    """Runs a connector until the topic has the last row. Returns the seconds on the clock, and the worker's CPU seconds."""
+    name, mode = f"{table}_{phase}", {"snapshot": "initial_only", "stream": "no_data"}[phase]
+    topic, config = f"{name}.public.{table}", {"slot.name": f"{table}_{worker.name.lower()}", "publication.name": table, "snapshot.mode": mode}
+    config.update({"table.include.list": f"public.{table}", "producer.override.transaction.timeout.ms": "600000"})
+    # a snapshot has the order of the pages, not of the keys
+    is_last = lambda value: value and (value["source"]["snapshot"].startswith("last") if value["op"] == "r" else value["after"]["id"] == count)
+    cpu, start = worker.cpu_seconds(), time.monotonic()
+    worker.put(name, {**postgres.source(name), **config})
+    end, moved = 0, start
+    while end < count or not is_last(broker.last(topic, "%s")):
+        time.sleep(0.2)
+        before, end = end, broker.end_offset(topic)
+        moved = moved if end == before else time.monotonic()
+        # requests cost the worker CPU time, so it is asked only if it seems stuck
+        if time.monotonic() - moved > 20:
+            worker.check(name)
+            expect(f"{name} in {worker.name} is stuck", worker.process.poll() is not None or time.monotonic() - moved > STALL_SECONDS, False)
+            time.sleep(2)
+    spent = time.monotonic() - start, worker.cpu_seconds() - cpu
+    # beyond the rows, there is only a marker for each transaction
+    expect(f"{name} in {worker.name} has repeated rows", broker.end_offset(topic) > count * 1.02, False)
+    worker.call("DELETE", f"/connectors/{name}")
+    return spent
+
+
 def speed(stack):
     """The stream is a backlog of transactions of 100 rows. Each worker first warms up, unmeasured, on a smaller table."""
-    postgres, rows = Postgres(stack), int(os.environ.get("ROWS", "500000")) // 100 * 100
-    postgres.sql("CREATE PUBLICATION dbz_publication FOR ALL TABLES")
-    tables = {"warm": rows // 300 * 100, "orders": rows}
+    postgres, rows = Postgres(stack, "wal_sender_timeout=0"), int(os.environ.get("ROWS", "1000000")) // 100 * 100
+    tables, figures = {"warm": rows // 400 * 100, "orders": rows}, {}
     for table, count in tables.items():
-        postgres.sql("".join(f"SELECT pg_create_logical_replication_slot('{table}_{name}', 'pgoutput');" for name in ("debezium", "milena")))
-        postgres.sql(ORDERS.format(table=table, rows=count))
-    figures = {}
-    for make in (lambda broker, **settings: Debezium(stack, broker, Debezium.STOCK, **settings), lambda *a, **settings: Worker(stack, *a, **settings)):
+        slots = "".join(f"SELECT pg_create_logical_replication_slot('{table}_{name}', 'pgoutput');" for name in ("debezium", "milena"))
+        postgres.sql(ORDERS.format(table=table, slots=slots, rows=count))
+    for kind, options in ((Debezium, {"java": [*Debezium.STOCK, "-XX:-UseDynamicNumberOfCompilerThreads"]}), (Worker, {})):
         broker = Broker(stack)
-        worker = make(broker, exactly_once_source_support=os.environ.get("EXACTLY_ONCE", "enabled"), **NO_SCHEMAS)
+        worker = kind(stack, broker, **options, exactly_once_source_support=os.environ.get("EXACTLY_ONCE", "enabled"), **NO_SCHEMAS, **PATIENT)
         for table, count in tables.items():
-            for phase, mode in (("snapshot", "initial_only"), ("stream", "no_data")):
-                name, slot = f"{table}_{phase}", f"{table}_{worker.name.lower()}"
-                cpu, start = worker.cpu_seconds(), time.monotonic()
-                worker.put(name, {**postgres.source(name), "slot.name": slot, "snapshot.mode": mode, "table.include.list": f"public.{table}"})
-                # a snapshot has the order of the pages, not of the keys
-                is_last = lambda value: value and (value["source"]["snapshot"] == "last" if value["op"] == "r" else value["after"]["id"] == count)
-                until(f"{name} in {worker.name}", lambda: is_last(broker.last(f"{name}.public.{table}", "%s")), 0.2)
-                figures[worker.name, phase] = (count / (time.monotonic() - start), worker.cpu_seconds() - cpu)
-                expect("records", broker.end_offset(f"{name}.public.{table}") >= count, True)
-                worker.call("DELETE", f"/connectors/{name}")
+            for phase in ("snapshot", "stream"):
+                seconds, cpu = figures[worker.name, phase] = copy_table(postgres, broker, worker, table, count, phase)
+                what = "warm-up" if table == "warm" else phase
+                print(f"{worker.name}, {what} of {count} rows: {count / seconds:,.0f} rows/s, {cpu:.2f} CPU s, {count / cpu:,.0f} rows per CPU s", flush=True)
         figures[worker.name] = worker.peak_megabytes()
         worker.kill()
         broker.kill()
     for phase in ("snapshot", "stream"):
-        for name in ("Debezium", "Milena"):
-            rate, cpu = figures[name, phase]
-            print(f"{phase} of {rows} rows, {name}: {rate:,.0f} rows/s, {cpu:.2f} CPU s, {rows / cpu:,.0f} rows per CPU s")
         print(f"{phase}: {figures['Debezium', phase][1] / figures['Milena', phase][1]:.1f} times the rows per CPU second")
     print(f"peak memory: Debezium {figures['Debezium']:.0f} MiB, Milena {figures['Milena']:.0f} MiB")
 

@@ -1,13 +1,17 @@
 #!/usr/bin/env python3
-"""Compares the worker with Apache Kafka's: the same requests get the same answers, and each continues the connectors of the other."""
+"""Compares the worker with Apache Kafka's: the same requests get the same answers, and each continues the connectors of the other.
+
+Further parts run a worker of one's own and the command line. Arguments select parts. $EXAMPLE_WORKER names a build of examples/worker.rs.
+"""
 
 import json
 import os
 import signal
 import subprocess
 import sys
+import time
 
-from support import PEER, Broker, Debezium, Worker, expect, free_ports, milena, scratch, until
+from support import HERE, PEER, Broker, Debezium, Process, Worker, expect, free_ports, milena, scratch, until
 
 STRING = "org.apache.kafka.connect.storage.StringConverter"
 VALIDATE_SOURCE, VALIDATE_SINK = (f"/connector-plugins/FileStream{kind}/config/validate" for kind in ("Source", "Sink"))
@@ -168,7 +172,7 @@ def beside_kafka():
             body = asked.call("GET", "/connectors/in/tasks/0/status")[1] or {}
             return next((worker for worker in workers if body.get("state") == "RUNNING" and worker.url.endswith(body["worker_id"])), None)
 
-        def append():
+        def add_lines():
             new = [f"line-{len(lines) + number}" for number in range(100)]
             lines.extend(new)
             with open(path, "a", encoding="ascii") as file:
@@ -176,18 +180,118 @@ def beside_kafka():
             return True
 
         for _ in range(2):
-            old = until("both agree on the owner", lambda: append() and all(map(is_ready, workers)) and owner(workers[0]) is owner(workers[1]) and owner(workers[0]))
+            old = until("both agree on the owner", lambda: add_lines() and all(map(is_ready, workers)) and owner(workers[0]) is owner(workers[1]) and owner(workers[0]))
             (other,) = (worker for worker in workers if worker is not old)
             old.process.send_signal(signal.SIGSTOP)
-            until("the task moves", lambda: append() and owner(other) is other)
+            until("the task moves", lambda: add_lines() and owner(other) is other)
             old.process.send_signal(signal.SIGCONT)
-        append()
+        add_lines()
         until("the topic has all lines", lambda: broker.read("lines")[-1]["value"] == lines[-1])
         expect("the topic", [record["value"] for record in broker.read("lines")], lines)
         print(f"{len(lines)} lines were copied once each to Apache Kafka, by workers that were frozen in turn")
 
 
+def command(worker, *words):
+    return subprocess.check_output([milena(), "connector", "--connect", worker.url, *words], text=True)
+
+
+class Example(Process):
+    """examples/worker.rs"""
+
+    call = Worker.call
+
+    def __init__(self, stack, broker):
+        root, self.port = os.path.join(HERE, "..", ".."), free_ports(1)[0]
+        self.url, program = f"http://127.0.0.1:{self.port}", os.environ.get("EXAMPLE_WORKER")
+        if not program:
+            subprocess.run(["cargo", "build", "--quiet", "-p", "milena-connect", "--example", "worker"], cwd=root, check=True)
+            program = os.path.join(os.environ.get("CARGO_TARGET_DIR", f"{root}/target"), "debug", "examples", "worker")
+        super().__init__(stack, [program, f"bootstrap.servers={broker.address}", f"listeners={self.url}"])
+
+
+def own_worker():
+    """The commands in the header of the example work, and its source goes on counting after a kill."""
+    with scratch() as stack:
+        broker = Broker(stack, *BROKER_FLAGS)
+        worker, numbers = Example(stack, broker), lambda: [record["value"]["payload"] for record in broker.read("numbers")]
+        until("the example starts", lambda: is_ready(worker))
+        command(worker, "create", "--set", "name=numbers", "--set", "connector.class=Counter", "--set", "topic=numbers")
+        until("it counts", lambda: len(numbers()) >= 2)
+        worker.kill()
+        before = len(numbers())
+        worker.start()
+        until("it goes on", lambda: len(numbers()) >= before + 3)
+        found = numbers()
+        expect("the numbers", found, list(range(len(found))))
+        print(f"a worker of one's own wrote {len(found)} numbers once each, across a kill")
+
+
+def append(path, text):
+    with open(path, "a", encoding="ascii") as file:
+        file.write(text)
+
+
+def topic_pattern():
+    """The pattern matches whole names, and also topics that appear later."""
+    with scratch() as stack:
+        broker, path = Broker(stack, *BROKER_FLAGS), f"{stack.folder}/out.txt"
+        worker, lines = Worker(stack, broker, **SETTINGS), lambda: sorted(open(path, encoding="ascii").read().split())
+        append(path, "")
+        worker.put("out", {"connector.class": "FileStreamSink", "file": path, "topics.regex": r"log-\d"})
+        for topics, expected in ((["log-1x", "a-log-1", "log-1"], ["log-1"]), (["log-2"], ["log-1", "log-2"])):
+            for topic in topics:
+                expect("kcat", broker.kcat("-P", "-t", topic, input=topic.encode()).returncode, 0)
+            until(f"the file has {topics[-1]}", lambda: worker.check("out") and topics[-1] in lines())
+            expect("the file", lines(), expected)
+        print("a sink read the topics that match its pattern")
+
+
+def administration():
+    """The command line controls a source that has its own topic for offsets."""
+    with scratch() as stack:
+        broker, path = Broker(stack, *BROKER_FLAGS), f"{stack.folder}/in.txt"
+        worker, lines = Worker(stack, broker, **SETTINGS), lambda: "".join(record["value"] for record in broker.read("lines"))
+        starts = lambda: command(worker, "logs", "in").count("started")
+
+        def order(action, *states):
+            command(worker, action, "in")
+            until(f"in is {states}", lambda: has_states(worker, "in", states[0], list(states[1:])))
+
+        def has(expected):
+            until(f"the topic has {expected}", lambda: worker.check("in") and len(lines()) >= len(expected))
+            expect("the topic", lines(), expected)
+
+        append(path, "a\nb\n")
+        worker.put("in", {"connector.class": "FileStreamSource", "file": path, "topic": "lines", "offsets.storage.topic": "own"})
+        has("ab")
+        stored = lambda topic: [record["value"]["position"] for record in broker.read(topic) if record["value"]][-1:]
+        until("both topics have the offset", lambda: stored("own") == stored("connect-offset") == [4])
+        order("pause", "PAUSED", "PAUSED")
+        append(path, "c\n")
+        time.sleep(3)
+        has("ab")
+        order("resume", "RUNNING", "RUNNING")
+        has("abc")
+        for flags in ([], ["--task", "0"]):
+            before = starts()
+            command(worker, "restart", "in", *flags)
+            until("the task starts again", lambda: starts() > before)
+        order("stop", "STOPPED")
+        offsets = json.loads(command(worker, "offsets", "in", "--json"))
+        offsets["offsets"][0]["offset"]["position"] = 2
+        append(f"{stack.folder}/offsets.json", json.dumps(offsets))
+        expect("the altered offsets", json.loads(command(worker, "offsets", "in", "--json", "--alter", f"{stack.folder}/offsets.json")), offsets)
+        expect("the connector's topic", stored("own"), [2])
+        order("resume", "RUNNING", "RUNNING")
+        has("abcbc")
+        order("stop", "STOPPED")
+        command(worker, "offsets", "in", "--reset")
+        order("resume", "RUNNING", "RUNNING")
+        has("abcbcabc")
+        print("the command line paused, resumed and restarted a source with its own offsets topic, and altered and reset its offsets")
+
+
 if __name__ == "__main__":
-    compare_answers()
-    hand_over()
-    beside_kafka()
+    for part in (compare_answers, hand_over, beside_kafka, own_worker, topic_pattern, administration):
+        if part.__name__ in sys.argv[1:] or len(sys.argv) == 1:
+            part()

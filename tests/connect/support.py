@@ -89,10 +89,29 @@ class Process:
             self.process.send_signal(how)
             self.process.wait()
 
+    def kill_when(self, what, reached):
+        """Lets it run in short steps, so that it is killed soon after `reached`, however fast it is."""
+
+        def step():
+            self.process.send_signal(signal.SIGCONT)
+            time.sleep(0.03)
+            self.process.send_signal(signal.SIGSTOP)
+            return reached()
+
+        until(what, step, 0)
+        self.kill()
+
     def cpu_seconds(self):
-        with open(f"/proc/{self.process.pid}/stat", encoding="ascii") as file:
-            fields = file.read().rsplit(")", 1)[1].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+        """Without the compiler threads of a JVM, whose work ends some time after the start."""
+
+        def used(path, name=""):
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError), open(path, encoding="utf-8") as file:
+                head, rest = file.read().rsplit(")", 1)
+                return sum(map(int, rest.split()[11:13])) / os.sysconf("SC_CLK_TCK") if name in head else 0
+            return 0
+
+        folder = f"/proc/{self.process.pid}"
+        return used(f"{folder}/stat") - sum(used(path, " Compiler") for path in glob.glob(f"{folder}/task/*/stat"))
 
     def peak_megabytes(self):
         with open(f"/proc/{self.process.pid}/status", encoding="ascii") as file:
@@ -102,7 +121,7 @@ class Process:
 class Postgres(Process):
     """Debian's Postgres, or that in $POSTGRES_BIN. The user `postgres` needs no password; `md5` and `plain` use these methods, all others SCRAM."""
 
-    def __init__(self, stack):
+    def __init__(self, stack, *further):
         install("postgresql", "POSTGRES_BIN" in os.environ or glob.glob("/usr/lib/postgresql/*/bin/initdb"))
         self.bin, self.port = os.environ.get("POSTGRES_BIN") or max(glob.glob("/usr/lib/postgresql/*/bin")), free_ports(1)[0]
         data = os.path.join(stack.folder, f"postgres-{self.port}")
@@ -117,7 +136,7 @@ class Postgres(Process):
         with open(os.path.join(data, "pg_hba.conf"), "w", encoding="ascii") as file:
             file.writelines(f"host all {user} 127.0.0.1/32 {method}\n" for user, method in methods.items())
         settings = ["listen_addresses=127.0.0.1", f"port={self.port}", "unix_socket_directories=", "wal_level=logical", "fsync=off"]
-        settings += ["max_replication_slots=40", "max_wal_senders=40", "max_connections=200", "wal_sender_timeout=20s"]
+        settings += ["max_replication_slots=40", "max_wal_senders=40", "max_connections=200", "wal_sender_timeout=20s", *further]
         super().__init__(stack, [f"{self.bin}/postgres", "-D", data, *[f"--{line}" for line in settings]], **options)
 
     def start(self):
