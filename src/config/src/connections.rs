@@ -47,6 +47,9 @@ impl ConnectionsConfig {
         };
         for (name, text, origin) in settings.of_listeners() {
             let Some((listener, key)) = network::split_listener_key(name) else { continue };
+            if !key.name().starts_with("max.") {
+                continue;
+            }
             let listener = listener.to_ascii_uppercase();
             if !network.listeners.iter().any(|own| own.name == listener) {
                 warnings.push(format!("{origin}: `{name}` has no effect, as `listeners` has no {listener}"));

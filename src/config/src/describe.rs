@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::dynamic::{Dynamic, set_while_running};
 use crate::key::{Key, Kind};
 use crate::keys::{group_key, group_keys};
+use crate::network::listener_key;
 use crate::value::Value;
 use crate::{Settings, broker_key, broker_keys, dynamic_key, own_keys, topic_key, topic_keys};
 
@@ -82,7 +83,8 @@ impl Dynamic<'_> {
     /// The entries that are set for keys that this version does not know.
     fn unknown(self) -> impl Iterator<Item = Described> {
         let names: BTreeSet<&String> = self.own.keys().chain(self.cluster.keys()).collect();
-        let is_unknown = |name: &&String| broker_key(name).or(dynamic_key(name)).is_none();
+        let is_unknown =
+            |name: &&String| broker_key(name).or(dynamic_key(name)).or(listener_key(name)).is_none();
         let sources = move |name: &String| self.all(name).map(|(_, source)| source).collect::<Vec<_>>();
         names.into_iter().filter(is_unknown).map(move |name| Described::unknown(name, sources(name)))
     }
@@ -186,10 +188,30 @@ pub fn describe_broker(settings: &Settings, dynamic: Dynamic<'_>) -> Vec<Describ
         .filter(|key| !key.is_internal() || settings.get(key.name()).is_some())
         .chain(set_while_running(dynamic))
         .map(|key| broker_value(settings, dynamic, key))
+        .chain(of_listeners(settings, dynamic))
         .chain(dynamic.unknown())
         .collect();
     all.sort_by(|one, other| one.name.cmp(&other.name));
     all
+}
+
+/// The keys that are set with the prefix of a listener.
+fn of_listeners(settings: &Settings, dynamic: Dynamic<'_>) -> Vec<Described> {
+    let running = dynamic.own.keys().chain(dynamic.cluster.keys()).map(String::as_str);
+    let names: BTreeSet<&str> = running.chain(settings.of_listeners().map(|(name, _, _)| name)).collect();
+    let describe = |name: &str| {
+        let key = listener_key(name)?;
+        let in_file = settings.of_listener(name).map(|(text, _)| (text, ConfigSource::StaticBroker));
+        let synonym = |(text, source): (&str, ConfigSource)| Synonym {
+            name: name.to_owned().into(),
+            value: (key.kind() != Kind::Password).then(|| text.to_owned()),
+            source,
+        };
+        let synonyms: Vec<Synonym> = dynamic.all(name).chain(in_file).map(synonym).collect();
+        let Synonym { name, value, source } = synonyms.first()?.clone();
+        Some(Described { name, key: Some(key), value, source, synonyms })
+    };
+    names.into_iter().filter_map(describe).collect()
 }
 
 /// The dynamic defaults of all brokers, in order of names. The values are as they were set, since each broker

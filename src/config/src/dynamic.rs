@@ -4,9 +4,10 @@
 use std::collections::BTreeMap;
 
 use crate::key::Key;
+use crate::security::is_dynamic;
 use crate::stored::readable;
 use crate::value::Value;
-use crate::{InvalidConfig, Settings, TopicConfig, dynamic_key};
+use crate::{InvalidConfig, Settings, TopicConfig, broker_key, dynamic_key};
 
 /// The dynamic configuration of a broker.
 #[derive(Clone, Copy, Debug)]
@@ -59,7 +60,7 @@ impl Settings {
             if let Some(key) = dynamic_key(name)
                 && let Ok(text) = readable(key, text)
             {
-                all.alter(key, &text);
+                all.alter(name, key, &text);
             }
         }
         all
@@ -84,7 +85,13 @@ impl Settings {
             match dynamic_key(name) {
                 Some(key) => {
                     Value::parse(key, value)?;
-                    all.alter(key, value);
+                    all.alter(name, key, value);
+                }
+                None if broker_key(name).is_some_and(is_dynamic) => {
+                    return Err(InvalidConfig::Conflict(format!(
+                        "These security configs can be dynamically updated only per-listener using the listener \
+                         prefix: [{name}]"
+                    )));
                 }
                 None => others.push(name),
             }

@@ -41,6 +41,26 @@ impl SecurityProtocol {
         self as i16
     }
 
+    /// The protocol with or without TLS and SASL.
+    pub const fn of(tls: bool, sasl: bool) -> SecurityProtocol {
+        match (tls, sasl) {
+            (false, false) => SecurityProtocol::Plaintext,
+            (true, false) => SecurityProtocol::Ssl,
+            (false, true) => SecurityProtocol::SaslPlaintext,
+            (true, true) => SecurityProtocol::SaslSsl,
+        }
+    }
+
+    /// Whether connections are encrypted.
+    pub const fn uses_tls(self) -> bool {
+        matches!(self, SecurityProtocol::Ssl | SecurityProtocol::SaslSsl)
+    }
+
+    /// Whether clients log in with SASL.
+    pub const fn uses_sasl(self) -> bool {
+        matches!(self, SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl)
+    }
+
     /// The protocol of this name, in any case.
     pub fn from_name(name: &str) -> Option<SecurityProtocol> {
         SecurityProtocol::ALL.into_iter().find(|protocol| protocol.name().eq_ignore_ascii_case(name))

@@ -37,6 +37,12 @@ const ALSO_OF_CLIENTS: [&str; 9] = [
     "ssl.",
 ];
 
+/// The directory in which the images look for stores and for files with their passwords.
+pub(crate) const SECRETS: &str = "/etc/kafka/secrets";
+/// The stores for which `KAFKA_…_FILENAME` names a file in that directory.
+const STORES: [&str; 2] = ["ssl.keystore", "ssl.truststore"];
+const JAAS_FILE: &str = "java.security.auth.login.config";
+
 const LISTENERS: &str = "listeners";
 const ADVERTISED: &str = "advertised.listeners";
 
@@ -59,9 +65,14 @@ impl EnvironmentSettings {
             Some((name, variables.get(name).filter(|id| !id.trim().is_empty())?.trim().to_owned()))
         });
         let (mut found, mut unknown) = (BTreeMap::new(), Vec::new());
+        if let Some(path) = variables.get("KAFKA_OPTS").and_then(|options| jaas_file(options)) {
+            found.insert(JAAS_FILE.to_owned(), ("KAFKA_OPTS".to_owned(), path.to_owned()));
+        }
         for (name, value) in variables {
             let Some(key) = key_of(&name) else { continue };
-            if !is_of_broker(&key, &value) {
+            if let Some(store) = key.strip_suffix(".filename").filter(|store| STORES.contains(store)) {
+                found.insert(format!("{store}.location"), (name, format!("{SECRETS}/{}", value.trim())));
+            } else if !is_of_broker(&key, &value) && password_in_file(&key).is_none() {
                 unknown.push(name);
             } else if !(value.trim().is_empty() && [LISTENERS, ADVERTISED].contains(&key.as_str())) {
                 // if two variables set one key, that of the Apache image wins; it comes later in the order
@@ -102,6 +113,20 @@ fn key_of(name: &str) -> Option<String> {
     let rest = rest.strip_prefix("CFG_").unwrap_or(rest).to_lowercase();
     // as in the images: `_` is a dot, `__` an underscore, `___` a dash
     Some(rest.replace('_', ".").replace("...", "-").replace("..", "_"))
+}
+
+/// The JAAS file among the `options` of the JVM. Java reads `-Dname==path` as "only this file".
+fn jaas_file(options: &str) -> Option<&str> {
+    let mut options = options.split_whitespace().map(|option| option.trim_matches(['"', '\'']));
+    let value =
+        options.rfind(|option| option.strip_prefix("-D").is_some_and(|rest| rest.starts_with(JAAS_FILE)));
+    Some(value?.split_once('=')?.1.trim_start_matches('='))
+}
+
+/// The password key for a key such as `ssl.key.credentials`, whose value names a file in [`SECRETS`].
+pub(crate) fn password_in_file(key: &str) -> Option<String> {
+    let subject = key.strip_suffix(".credentials")?;
+    (subject == "ssl.key" || STORES.contains(&subject)).then(|| format!("{subject}.password"))
 }
 
 /// The directories of a node, as they are written in its settings.

@@ -45,17 +45,6 @@ pub enum ConfigError {
         /// The most similar key.
         suggestion: &'static str,
     },
-    /// A setting that requires authentication, which Milena does not support.
-    #[error(
-        "{origin}: `{key}` requires authentication, which Milena does not support yet: every client that can connect
-         to the listener has full access. Remove this setting to start without authentication"
-    )]
-    Unprotected {
-        /// The key.
-        key: String,
-        /// Where it was set.
-        origin: Origin,
-    },
     /// A variable in a value, `${provider:[path:]key}`, that cannot be replaced.
     #[error("{origin}: `{key}` contains {variable}, but {reason}")]
     Variable {

@@ -3,8 +3,9 @@
 use std::fmt;
 use std::time::Duration;
 
+use crate::security::http_tls;
 use crate::server::{millis, size};
-use crate::{ConfigError, Endpoint, InvalidConfig, Settings};
+use crate::{ConfigError, Endpoint, InvalidConfig, Settings, TlsSettings};
 
 /// `http.listeners` and `milena.http.*`.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -31,6 +32,25 @@ pub struct HttpConfig {
     pub timeout: Duration,
     /// `milena.http.users`. Empty: no authentication.
     pub users: Vec<HttpUser>,
+    /// `milena.http.ssl.*`. `None`: plain HTTP.
+    pub tls: Option<TlsSettings>,
+    /// `milena.http.authentication`.
+    pub authentication: HttpAuthentication,
+    /// `milena.http.sasl.mechanisms`. Empty: those of the listener.
+    pub sasl_mechanisms: Vec<String>,
+    /// `milena.http.login.cache.ms`.
+    pub login_cache: Duration,
+}
+
+/// Whether HTTP requests log in as Kafka users.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum HttpAuthentication {
+    /// If the cluster needs a login or has an authorizer.
+    Auto,
+    /// Always.
+    Kafka,
+    /// Never.
+    None,
 }
 
 /// Credentials for basic authentication. `Debug` leaves out the password.
@@ -67,6 +87,14 @@ impl HttpConfig {
             max_requests: size(settings, "milena.http.max.requests"),
             timeout: millis(settings, "milena.http.timeout.ms"),
             users: users(settings)?,
+            tls: http_tls(settings)?,
+            authentication: match settings.get("milena.http.authentication") {
+                Some("kafka") => HttpAuthentication::Kafka,
+                Some("none") => HttpAuthentication::None,
+                _ => HttpAuthentication::Auto,
+            },
+            sasl_mechanisms: settings.value("milena.http.sasl.mechanisms").list().to_vec(),
+            login_cache: millis(settings, "milena.http.login.cache.ms"),
         })
     }
 }

@@ -45,12 +45,13 @@ pub fn broker_key(name: &str) -> Option<&'static Key> {
 }
 
 /// The key `name`, if it can be changed while a broker runs (KIP-226): a default of topics, a replication
-/// quota, or `cordoned.log.dirs`.
+/// quota, `cordoned.log.dirs`, or a key or trust store with the prefix of a listener.
 pub fn dynamic_key(name: &str) -> Option<&'static Key> {
     let is_inherited =
         || topic_keys().any(|key| key.broker_synonyms().first().is_some_and(|(first, _)| *first == name));
     let is_taken = || name == "cordoned.log.dirs" || is_inherited();
-    find(dynamic::KEYS, name).or_else(|| broker_key(name).filter(|_| is_taken()))
+    let is_store = || crate::network::listener_key(name).filter(|key| crate::security::is_dynamic(key));
+    find(dynamic::KEYS, name).or_else(|| broker_key(name).filter(|_| is_taken())).or_else(is_store)
 }
 
 /// The keys that can only be set dynamically, in order of names.

@@ -10,6 +10,7 @@
 //! - [`EnvironmentSettings`]: the environment variables of Kafka's container images.
 //! - [`resolve_providers`]: replaces `${provider:[path:]key}` in values.
 //! - [`ServerConfig`]: the typed configuration of a node.
+//! - [`SecurityConfig`], [`ClientSecuritySettings`]: TLS, SASL and authorization of a node and of a client.
 //! - [`TopicConfig`], [`validate_topic_config`]: the typed configuration of a topic.
 //! - [`TopicConfig::stored`]: the same for a stored configuration, which may be invalid.
 //! - [`GroupConfig`]: the typed configuration of a consumer or streams group.
@@ -37,6 +38,7 @@ mod providers;
 mod quorum;
 mod registry;
 mod replication;
+mod security;
 mod server;
 mod settings;
 mod stored;
@@ -59,7 +61,7 @@ pub use environment::{ConfiguredDirectories, EnvironmentSettings, directories_of
 pub use error::{ConfigError, InvalidConfig};
 pub use group::{Assignor, ConsumerGroupConfig, GroupConfig, StreamsGroupConfig};
 pub use groups::GroupsConfig;
-pub use http::{HttpConfig, HttpUser};
+pub use http::{HttpAuthentication, HttpConfig, HttpUser};
 pub use key::{Check, Default, Key, Kind};
 pub use keys::{broker_key, broker_keys, dynamic_key, own_keys, topic_key, topic_keys};
 pub use properties::{parse_properties, parse_set, read_properties};
@@ -67,8 +69,12 @@ pub use providers::{ConfigSources, resolve_providers};
 pub use quorum::QuorumConfig;
 pub use registry::{RegistryConfig, SubjectStrategy};
 pub use replication::ReplicationConfig;
+pub use security::{
+    AuthorizerSettings, ClientAuth, ClientSecuritySettings, ListenerSecuritySettings, QuotaWindow,
+    SaslSettings, Secret, SecurityConfig, TlsSettings, TokenSettings,
+};
 pub use server::{CleanerConfig, Roles, ScrubberConfig, ServerConfig};
-pub use settings::{Origin, Setting, Settings};
+pub use settings::{Origin, Setting, Settings, is_secret};
 pub use stored::StoredConfig;
 pub use topic::{CleanupPolicy, StoredCompression, ThrottledReplicas, TopicConfig};
 pub use topic_limits::validate_topic_config;

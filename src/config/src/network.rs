@@ -8,19 +8,26 @@ use crate::{ConfigError, Endpoint, Key, Listener, QuorumConfig, SecurityProtocol
 
 /// The prefix of settings for one listener. The listener's name follows in lower case.
 const LISTENER_PREFIX: &str = "listener.name.";
-/// The keys that can be set for one listener.
-const LISTENER_KEYS: [&str; 2] = ["max.connections", "max.connection.creation.rate"];
+/// The keys that can be set for one listener, beside `ssl.*` and `sasl.*`.
+const LISTENER_KEYS: [&str; 4] = [
+    "connections.max.reauth.ms",
+    "max.connection.creation.rate",
+    "max.connections",
+    "principal.builder.class",
+];
 
-/// The key of a setting `listener.name.NAME.KEY`, if it has an effect.
+/// The key of a setting `listener.name.NAME.KEY`, if it can be set for one listener.
 pub(crate) fn listener_key(name: &str) -> Option<&'static Key> {
     split_listener_key(name).map(|(_, key)| key)
 }
 
-/// The listener in such a setting, in lower case, and the key.
+/// The listener in such a setting, in lower case and perhaps followed by a mechanism, and the key.
 pub(crate) fn split_listener_key(name: &str) -> Option<(&str, &'static Key)> {
     let rest = name.strip_prefix(LISTENER_PREFIX)?;
-    let split = |key: &&str| Some((rest.strip_suffix(*key)?.strip_suffix('.')?, broker_key(key)?));
-    LISTENER_KEYS.iter().find_map(split)
+    let is_of_listeners =
+        |key: &str| key.starts_with("ssl.") || key.starts_with("sasl.") || LISTENER_KEYS.contains(&key);
+    let splits = rest.match_indices('.').map(|(dot, _)| (&rest[..dot], &rest[dot + 1..]));
+    splits.filter(|(_, key)| is_of_listeners(key)).find_map(|(scope, key)| Some((scope, broker_key(key)?)))
 }
 
 /// The listeners of a node.
@@ -32,6 +39,8 @@ pub(crate) struct Network {
     /// The advertised addresses of its controller listeners, in the order of `controller_names`. An empty
     /// host means this machine's name.
     pub(crate) controllers: Vec<Listener>,
+    /// The protocol of the first of `controller_names`, which a node uses to reach the controllers.
+    pub(crate) controller_protocol: SecurityProtocol,
     pub(crate) inter_broker: String,
 }
 
@@ -67,7 +76,22 @@ impl Network {
             told.iter().find(named).or_else(|| listeners.iter().find(named)).cloned()
         };
         let controllers = controller_names.iter().filter_map(controller).collect();
-        Ok(Network { listeners, advertised, controller_names, controllers, inter_broker })
+        let controller_protocol = protocol(&controller_names[0]).unwrap_or(SecurityProtocol::Plaintext);
+        Ok(Network {
+            listeners,
+            advertised,
+            controller_names,
+            controllers,
+            controller_protocol,
+            inter_broker,
+        })
+    }
+
+    /// The protocol of the listener `name`, if the node has it or connects to it.
+    pub(crate) fn protocol_of(&self, name: &str) -> Option<SecurityProtocol> {
+        let own =
+            self.listeners.iter().find(|listener| listener.name == name).map(|listener| listener.security);
+        own.or((self.controller_names[0] == name).then_some(self.controller_protocol))
     }
 
     /// Replaces `0.0.0.0` in advertised addresses. A node that is the only voter is advertised as
@@ -196,14 +220,6 @@ fn listeners(
         let listener = Listener::parse(text, &protocol).map_err(|reason| settings.refuse(key, reason))?;
         if result.iter().any(|other| other.name == listener.name) {
             return Err(settings.refuse(key, format!("{} occurs twice", listener.name)));
-        }
-        if listener.security != SecurityProtocol::Plaintext {
-            let reason = format!(
-                "{} is {}, but only PLAINTEXT is supported yet",
-                listener.name,
-                listener.security.name()
-            );
-            return Err(settings.refuse(key, reason));
         }
         result.push(listener);
     }

@@ -4,6 +4,7 @@
 
 use regex::Regex;
 
+use crate::environment::{SECRETS, password_in_file};
 use crate::network::listener_key;
 use crate::{ConfigError, Origin, Setting, broker_key, read_properties};
 
@@ -18,11 +19,15 @@ pub trait ConfigSources {
     fn file(&self, path: &str) -> Result<Option<Vec<u8>>, String>;
 }
 
-/// Replaces the variables in the values of `settings`.
+/// Replaces the variables in the values of `settings`, and reads the passwords whose files the variables
+/// `KAFKA_SSL_…_CREDENTIALS` of Kafka's images name.
 pub fn resolve_providers(
     mut settings: Vec<Setting>,
     sources: &dyn ConfigSources,
 ) -> Result<Vec<Setting>, ConfigError> {
+    for setting in &mut settings {
+        read_password(setting, sources)?;
+    }
     let providers = providers(&settings)?;
     if providers.is_empty() {
         return Ok(settings);
@@ -34,6 +39,19 @@ pub fn resolve_providers(
         }
     }
     Ok(settings)
+}
+
+fn read_password(setting: &mut Setting, sources: &dyn ConfigSources) -> Result<(), ConfigError> {
+    let Some(key) = password_in_file(&setting.key).filter(|_| setting.origin.variable().is_some()) else {
+        return Ok(());
+    };
+    let path = format!("{SECRETS}/{}", setting.value.trim());
+    let bytes = sources.file(&path).and_then(|bytes| bytes.ok_or_else(|| "there is no such file".to_owned()));
+    // the name is not shown, since the password itself may have been put there
+    let bytes = bytes.map_err(|_| refuse(setting, &format!("it must name a readable file in {SECRETS}")))?;
+    setting.key = key;
+    setting.value = String::from_utf8_lossy(&bytes).trim().to_owned();
+    Ok(())
 }
 
 /// A provider, with its name in the configuration.

@@ -11,8 +11,8 @@ use crate::network::Network;
 use crate::node_limits::check_node;
 use crate::{
     ConfigError, ConnectionsConfig, GroupsConfig, HttpConfig, InvalidConfig, Listener, Origin, QuorumConfig,
-    RegistryConfig, ReplicationConfig, Setting, Settings, TopicConfig, TransactionsConfig, groups,
-    transactions,
+    RegistryConfig, ReplicationConfig, SecurityConfig, Setting, Settings, TopicConfig, TransactionsConfig,
+    groups, transactions,
 };
 
 /// The roles of a node.
@@ -68,6 +68,8 @@ pub struct ServerConfig {
     pub queued_max_request_bytes: usize,
     /// `max.connections` and related keys.
     pub connections: ConnectionsConfig,
+    /// TLS, SASL, authorization and quotas.
+    pub security: SecurityConfig,
     /// `connections.max.idle.ms`. `None` if negative.
     pub connections_max_idle: Option<Duration>,
     /// `fetch.max.bytes`.
@@ -205,6 +207,7 @@ impl ServerConfig {
         network.advertise_wildcards(&settings, &quorum, &mut warnings)?;
         check_early_start(&settings, &network)?;
         let connections = ConnectionsConfig::new(&settings, &network, &mut warnings);
+        let security = SecurityConfig::new(&settings, &network, &mut warnings)?;
         let log_dirs = log_dirs(&settings);
         let socket_request_max_bytes = size(&settings, "socket.request.max.bytes");
         let config = ServerConfig {
@@ -227,6 +230,7 @@ impl ServerConfig {
             socket_request_max_bytes,
             queued_max_request_bytes: request_budget(&settings, socket_request_max_bytes),
             connections,
+            security,
             connections_max_idle: connections_max_idle(&settings),
             fetch_max_bytes: size(&settings, "fetch.max.bytes"),
             fetch_session_slots: size(&settings, "max.incremental.fetch.session.cache.slots"),

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use crate::key::Key;
+use crate::key::{Key, Kind};
 use crate::value::Value;
 use crate::{ConfigError, InvalidConfig, broker_key, network, unknown_keys};
 
@@ -61,7 +61,7 @@ pub struct Setting {
 }
 
 /// The broker keys that are set. All are known and have valid values.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Default)]
 pub struct Settings {
     set: BTreeMap<&'static str, (String, Origin)>,
     /// The settings of single listeners, by full key: `listener.name.NAME.KEY`.
@@ -77,7 +77,7 @@ impl Settings {
         let last: BTreeMap<String, usize> =
             settings.iter().enumerate().map(|(index, setting)| (setting.key.clone(), index)).collect();
         let mut result = Settings::default();
-        let (mut warnings, mut listeners) = (Vec::new(), Vec::new());
+        let mut warnings = Vec::new();
         let mut earlier: BTreeMap<String, Origin> = BTreeMap::new();
         for (index, setting) in settings.into_iter().enumerate() {
             let Setting { key, origin, .. } = &setting;
@@ -89,14 +89,10 @@ impl Settings {
                 earlier.get(key).filter(|earlier| earlier.is_file() && origin.is_file() && is_known(key));
             let again = again
                 .map(|earlier| format!("{origin}: `{key}` was already set in {earlier}; this line wins"));
-            if asks_for_authentication(&setting) {
-                listeners.push(setting.clone());
-            }
             result.take(setting, &mut warnings)?;
             warnings.extend(again);
         }
         result.merge_broker_id()?;
-        result.check_security(&listeners)?;
         // with Kafka's heartbeat interval, the session timeout must be Kafka's default too
         if let Some((_, origin)) = result.set.get("broker.heartbeat.interval.ms") {
             let kafkas = ("9000".to_owned(), origin.clone());
@@ -145,39 +141,14 @@ impl Settings {
         Err(self.refuse("broker.id", format!("it must be the same as `node.id`, which is {id}")))
     }
 
-    /// Refuses settings that require security features which Milena does not support, so that a node is never
-    /// less protected than configured. `listeners` are the settings of single listeners that require
-    /// authentication.
-    fn check_security(&self, listeners: &[Setting]) -> Result<(), ConfigError> {
-        if !matches!(self.get("authorizer.class.name"), None | Some("")) {
-            return Err(self.refuse(
-                "authorizer.class.name",
-                "Milena does not support authorization yet: every client has full access. Remove this setting to start without authorization",
-            ));
-        }
-        const BROKERS: &str = "security.inter.broker.protocol";
-        if !matches!(self.get(BROKERS), None | Some("PLAINTEXT")) {
-            return Err(self.refuse(BROKERS, "only PLAINTEXT is supported yet"));
-        }
-        let all = self.value("listeners");
-        let names: Vec<String> = all
-            .list()
-            .iter()
-            .filter_map(|listener| {
-                Some(format!("listener.name.{}.", listener.split_once("://")?.0.to_lowercase()))
-            })
-            .collect();
-        match listeners.iter().find(|asked| names.iter().any(|name| asked.key.starts_with(name))) {
-            None => Ok(()),
-            Some(Setting { key, origin, .. }) => {
-                Err(ConfigError::Unprotected { key: key.clone(), origin: origin.clone() })
-            }
-        }
-    }
-
-    /// Sets `key` to a value of the cluster's dynamic configuration.
-    pub(crate) fn alter(&mut self, key: &'static Key, value: &str) {
-        self.set.insert(key.name(), (value.trim().to_owned(), Origin::Cluster));
+    /// Sets `name`, which is `key` with or without the prefix of a listener, to a value of the cluster's dynamic
+    /// configuration.
+    pub(crate) fn alter(&mut self, name: &str, key: &'static Key, value: &str) {
+        let value = (value.trim().to_owned(), Origin::Cluster);
+        match name == key.name() {
+            true => self.set.insert(key.name(), value),
+            false => self.of_listeners.insert(name.to_owned(), value),
+        };
     }
 
     /// Sets `name` to `value` if it is not set.
@@ -191,8 +162,13 @@ impl Settings {
     }
 
     /// The settings of single listeners: full key, value and origin, in order of keys.
-    pub(crate) fn of_listeners(&self) -> impl Iterator<Item = (&str, &str, &Origin)> {
+    pub fn of_listeners(&self) -> impl Iterator<Item = (&str, &str, &Origin)> {
         self.of_listeners.iter().map(|(name, (value, origin))| (name.as_str(), value.as_str(), origin))
+    }
+
+    /// The value and origin of `name`, a key with the prefix of a listener.
+    pub(crate) fn of_listener(&self, name: &str) -> Option<(&str, Origin)> {
+        self.of_listeners.get(name).map(|(value, origin)| (value.as_str(), origin.clone()))
     }
 
     /// The source of the value of `name`.
@@ -234,27 +210,39 @@ impl Origin {
     }
 }
 
-/// An error for `value` from `origin`. The value of a configuration provider is removed from the message.
+/// An error for `value` from `origin`.
 fn refused(origin: &Origin, value: &str, invalid: InvalidConfig) -> ConfigError {
-    let invalid = match (origin, invalid) {
+    ConfigError::Invalid { origin: origin.clone(), invalid: hide_provided(origin, value, invalid) }
+}
+
+/// Removes the value of a configuration provider from the message.
+pub(crate) fn hide_provided(origin: &Origin, value: &str, invalid: InvalidConfig) -> InvalidConfig {
+    match (origin, invalid) {
         (Origin::Provided { written, .. }, InvalidConfig::Value { key, expected, .. }) => {
             let quoted = |(index, part)| if index % 2 == 1 && value.contains(part) { "…" } else { part };
             let expected: Vec<&str> = expected.split('`').enumerate().map(quoted).collect();
             InvalidConfig::Value { key, value: written.to_string(), expected: expected.join("`") }
         }
         (_, invalid) => invalid,
-    };
-    ConfigError::Invalid { origin: origin.clone(), invalid }
+    }
 }
 
-/// Whether `setting` requires authentication on one listener.
-fn asks_for_authentication(setting: &Setting) -> bool {
-    let Some(rest) = setting.key.strip_prefix("listener.name.") else { return false };
-    let value = setting.value.trim();
-    match value.is_empty() {
-        true => false,
-        false if rest.ends_with(".ssl.client.auth") => value != "none",
-        false => rest.ends_with(".sasl.enabled.mechanisms") || rest.ends_with(".sasl.jaas.config"),
+/// Whether the value of the broker key `name` must be hidden: it is a password, or the key is unknown and may be
+/// one.
+pub fn is_secret(name: &str) -> bool {
+    let key = broker_key(name).or_else(|| network::listener_key(name)).or_else(|| crate::dynamic_key(name));
+    key.is_none_or(|key| key.kind() == Kind::Password)
+}
+
+impl fmt::Debug for Settings {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut map = f.debug_map();
+        let plain = self.set.iter().map(|(name, (value, _))| (*name, value));
+        for (name, value) in plain.chain(self.of_listeners.iter().map(|(name, (value, _))| (&**name, value)))
+        {
+            map.entry(&name, &if is_secret(name) { "[hidden]" } else { value });
+        }
+        map.finish()
     }
 }
 

@@ -45,12 +45,12 @@ mod tests {
 
     #[test]
     fn keys_of_plug_ins_topics_and_earlier_releases_are_ignored() {
-        for key in ["jmx.port", "confluent.license.topic.replication.factor", "my.log.dirs", "super.users"] {
+        for key in ["jmx.port", "confluent.license.topic.replication.factor", "my.log.dirs"] {
             assert!(warning(key).contains(&format!("`{key}` is not a broker key")), "{key}");
         }
         assert!(warning("retention.ms").contains("`log.retention.ms` sets the default"));
         assert!(warning("brokerid").contains("earlier Kafka release"), "although it is similar to broker.id");
-        assert!(warning("listener.name.client.ssl.keystore.location").contains("no effect in Milena yet"));
+        assert!(warning("listener.name.client.num.network.threads").contains("no effect in Milena yet"));
     }
 
     #[test]

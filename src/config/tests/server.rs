@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use milena_config::{
-    GroupConfig, Origin, ServerConfig, broker_keys, describe_group, own_keys, parse_properties, parse_set,
-    topic_keys,
+    ClientAuth, ConfigSources, Dynamic, EnvironmentSettings, GroupConfig, Origin, SecurityProtocol,
+    ServerConfig, broker_keys, describe_broker, describe_cluster, describe_group, own_keys, parse_properties,
+    parse_set, resolve_providers, topic_keys,
 };
 use milena_types::NodeId;
 
@@ -172,39 +173,118 @@ fn unknown_keys_are_ignored_with_warnings() {
     );
     assert_eq!(warnings.len(), 8, "{warnings:#?}");
     assert!(warnings[0].contains("line 1: `zookeeper.connect` is a key of an earlier Kafka release"));
-    assert!(warnings[1].contains("line 2: `listener.name.plaintext.ssl.keystore.location` is accepted"));
-    assert!(warnings[4].contains("line 6: `num.partitions` was already set in server.properties line 5"));
-    assert!(warnings[5].contains("line 8: `jmx.port` is not a broker key and is ignored, as in Kafka"));
-    assert!(warnings[6].contains("line 9: `retention.ms` is a topic key"));
-    assert!(warnings[7].contains("line 10: the line is not a broker setting"));
+    assert!(warnings[7].contains("ssl.keystore.location` has no effect, as PLAINTEXT is PLAINTEXT"));
+    assert!(warnings[3].contains("line 6: `num.partitions` was already set in server.properties line 5"));
+    assert!(warnings[4].contains("line 8: `jmx.port` is not a broker key and is ignored, as in Kafka"));
+    assert!(warnings[5].contains("line 9: `retention.ms` is a topic key"));
+    assert!(warnings[6].contains("line 10: the line is not a broker setting"));
     assert_eq!(config.num_partitions, 2);
 }
 
+const SECURED: &str =
+    "listeners=SASL_SSL://:1\nssl.keystore.location=/k\nsasl.enabled.mechanisms=PLAIN,OAUTHBEARER\n";
+
 #[test]
-fn unsupported_security_settings_are_refused() {
-    let listener = "listeners=CLIENT://:9092\nlistener.security.protocol.map=CLIENT:PLAINTEXT\n";
-    for text in [
-        "authorizer.class.name=a.B",
-        "security.inter.broker.protocol=SSL",
-        "listeners=ssl://:9092",
-        "listeners=CLIENT://:9092\nlistener.security.protocol.map=CLIENT:sasl_plaintext",
-        &format!("{listener}listener.name.client.sasl.enabled.mechanisms=PLAIN"),
-        &format!("{listener}listener.name.client.scram-sha-256.sasl.jaas.config=a"),
-        &format!("{listener}listener.name.client.ssl.client.auth=required"),
+fn unsupported_and_incomplete_security_settings_are_refused() {
+    for (text, reason) in [
+        ("authorizer.class.name=a.B", "cannot load Java classes"),
+        ("principal.builder.class=a.B", "cannot load Java classes"),
+        ("listener.name.sasl_ssl.ssl.engine.factory.class=a.B", "cannot load Java classes"),
+        ("ssl.keystore.location=", "needs a certificate"),
+        ("ssl.keystore.key=hunter2", "ssl.keystore.certificate.chain must be set too"),
+        ("ssl.truststore.location=/t\nssl.truststore.certificates=hunter2", "both set"),
+        ("ssl.endpoint.identification.algorithm=none", "it must be https"),
+        ("sasl.enabled.mechanisms=PLAIN,GSSAPI", "GSSAPI (Kerberos) is not supported"),
+        ("sasl.enabled.mechanisms=", "set sasl.enabled.mechanisms"),
+        ("sasl.mechanism.inter.broker.protocol=SCRAM-SHA-256", "must be in sasl.enabled.mechanisms"),
+        ("milena.http.ssl.key.password=hunter2", "milena.http.ssl.keystore.location must be set"),
+        (
+            "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=ann",
+            "User:ann",
+        ),
     ] {
-        let message = refused(text);
-        assert!(
-            message.contains("does not support authorization")
-                || message.contains("only PLAINTEXT")
-                || message.contains("requires authentication"),
-            "{message}"
-        );
+        let message = refused(&format!("{SECURED}{text}"));
+        assert!(message.contains(reason) && !message.contains("hunter2"), "{text}: {message}");
     }
-    // it is a listener of another node, and Kafka does not authenticate clients of a PLAINTEXT listener
-    // either
-    load(&format!(
-        "{listener}listener.name.other.sasl.enabled.mechanisms=PLAIN\nsasl.enabled.mechanisms=PLAIN"
+}
+
+#[test]
+fn keys_of_a_mechanism_override_those_of_its_listener_and_of_the_node() {
+    let (config, warnings) = load(&format!(
+        "{SECURED}ssl.client.auth=required\nlistener.name.sasl_ssl.ssl.keystore.location=/own\n\
+         connections.max.reauth.ms=1\nlistener.name.sasl_ssl.connections.max.reauth.ms=2\n\
+         listener.name.sasl_ssl.oauthbearer.connections.max.reauth.ms=3\n\
+         sasl.jaas.config=node\nlistener.name.sasl_ssl.sasl.jaas.config=listener\n\
+         listener.name.sasl_ssl.plain.sasl.jaas.config=mechanism\nlistener.name.sasl.ssl.ssl.client.auth=none\n"
     ));
+    let listener = &config.security.listeners["SASL_SSL"];
+    let tls = listener.tls.as_ref().unwrap();
+    assert_eq!((tls.keystore_location.as_deref(), tls.client_auth), (Some("/own"), ClientAuth::None));
+    let facts = listener.sasl.iter().map(|one| {
+        (one.max_reauth.unwrap().as_millis(), one.values.get("sasl.jaas.config").map(String::as_str))
+    });
+    assert_eq!(facts.collect::<Vec<_>>(), [(2, Some("mechanism")), (3, None)]);
+    assert_eq!(config.security.inter_broker.sasl.as_ref(), listener.sasl.first());
+    assert_eq!(warnings.len(), 3, "{warnings:#?}");
+    assert!(warnings[1].ends_with("`listeners` has no SASL.SSL"), "{warnings:#?}");
+}
+
+#[test]
+fn stores_of_a_listener_change_dynamically_and_secrets_are_never_shown() {
+    let secrets = [
+        "ssl.keystore.password",
+        "delegation.token.secret.key",
+        "listener.name.sasl_ssl.plain.sasl.jaas.config",
+    ];
+    let (config, _) = load(&format!("{SECURED}{}", secrets.map(|key| format!("{key}=hunter2\n")).concat()));
+    let changes = [
+        ("listener.name.sasl_ssl.ssl.keystore.location", "/new"),
+        ("listener.name.sasl_ssl.ssl.keystore.password", "hunter3"),
+    ];
+    assert_eq!(config.settings.check_dynamic(changes), Ok(()));
+    assert!(config.settings.check_dynamic([("ssl.keystore.location", "/new")]).is_err());
+    assert!(config.settings.check_dynamic([("listener.name.sasl_ssl.ssl.client.auth", "none")]).is_err());
+    let own = changes.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
+    let dynamic = Dynamic { own: &own, cluster: &BTreeMap::new() };
+    let changed = config.settings.under(dynamic);
+    let tls = changed.tls_of("SASL_SSL", SecurityProtocol::SaslSsl).unwrap().unwrap();
+    assert_eq!(tls.keystore_password.unwrap().expose(), "hunter3");
+    assert_eq!(changed.get("ssl.keystore.location"), Some("/k"), "other listeners keep theirs");
+    let described = format!("{:?} {:?}", describe_broker(&config.settings, dynamic), describe_cluster(&own));
+    assert!(described.contains("/new") && described.contains("plain.sasl.jaas.config"));
+    assert!(!format!("{described} {config:?} {changed:?}").contains("hunter"));
+}
+
+#[test]
+fn the_variables_of_kafkas_images_name_stores_passwords_and_the_jaas_file() {
+    struct Secrets;
+    impl ConfigSources for Secrets {
+        fn variable(&self, _: &str) -> Option<String> {
+            None
+        }
+        fn file(&self, path: &str) -> Result<Option<Vec<u8>>, String> {
+            Ok((path == "/etc/kafka/secrets/creds").then(|| b"hunter2\n".to_vec()))
+        }
+    }
+    let variables = [
+        ("KAFKA_LISTENERS", "SASL_SSL://:1"),
+        ("KAFKA_SASL_ENABLED_MECHANISMS", "SCRAM-SHA-256"),
+        ("KAFKA_LISTENER_NAME_SASL__SSL_SCRAM___SHA___256_SASL_JAAS_CONFIG", "entry"),
+        ("KAFKA_SSL_KEYSTORE_FILENAME", "kafka.jks"),
+        ("KAFKA_SSL_KEYSTORE_CREDENTIALS", "creds"),
+        ("KAFKA_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM", " "),
+        ("KAFKA_OPTS", "-Xss1m -Djava.security.auth.login.config=/etc/jaas.conf -Da=b"),
+    ];
+    let environment = EnvironmentSettings::new(variables.map(|(name, value)| (name.into(), value.into())));
+    let (config, warnings) =
+        ServerConfig::new(resolve_providers(environment.settings, &Secrets).unwrap()).unwrap();
+    assert_eq!((warnings, environment.unknown), (vec![], vec![]));
+    let listener = &config.security.listeners["SASL_SSL"];
+    let tls = listener.tls.clone().unwrap();
+    assert_eq!(tls.keystore_location.as_deref(), Some("/etc/kafka/secrets/kafka.jks"));
+    assert_eq!((tls.keystore_password.unwrap().expose(), tls.checks_host_name), ("hunter2", false));
+    assert_eq!(listener.sasl[0].values["sasl.jaas.config"], "entry");
+    assert_eq!(config.security.jaas_file.as_deref(), Some("/etc/jaas.conf"));
 }
 
 #[test]
@@ -263,6 +343,12 @@ const SAMPLES: &[&str] = &[
     "FULL",
     "range",
     "disabled",
+    "",
+    "required",
+    "kafka",
+    "User:a",
+    "OAUTHBEARER",
+    "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 ];
 
 #[test]
@@ -290,17 +376,37 @@ fn keys_have_an_effect_if_and_only_if_another_value_changes_the_configuration() 
              listener.security.protocol.map=CLIENT:PLAINTEXT,PLAINTEXT:PLAINTEXT\n"
         }
         "process.roles" => "controller.quorum.bootstrap.servers=localhost:9092\n",
+        "super.users" | "allow.everyone.if.no.acl.found" => {
+            "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"
+        }
+        "connections.max.reauth.ms" | "sasl.enabled.mechanisms" | "sasl.mechanism.inter.broker.protocol" => {
+            SECURED
+        }
+        "sasl.mechanism.controller.protocol" => {
+            "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT\nsasl.enabled.mechanisms=PLAIN\n"
+        }
+        name if name.starts_with("ssl.") => "listeners=SSL://:1\nssl.keystore.location=/k\n",
+        name if name.starts_with("milena.http.ssl.") => "milena.http.ssl.keystore.location=/k\n",
         _ => "",
     };
+    // `milena-security` reads the keys of mechanisms, and a store needs two keys or has no type
+    let is_apart = |name: &str| {
+        (name.starts_with("sasl.") && beside(name).is_empty() && name != "sasl.server.max.receive.size")
+            || ["store.type", "keystore.key", "certificate.chain"].iter().any(|end| name.ends_with(end))
+    };
     // used before or after `ServerConfig` is built, or only checked against other settings
-    const ELSEWHERE: [&str; 4] = [
+    const ELSEWHERE: [&str; 5] = [
+        "security.inter.broker.protocol",
         "config.providers",
         "cordoned.log.dirs",
         "group.coordinator.rebalance.protocols",
         "listener.security.protocol.map",
     ];
     let mut wrong = Vec::new();
-    for key in broker_keys().chain(own_keys()).filter(|key| !ELSEWHERE.contains(&key.name())) {
+    for key in broker_keys()
+        .chain(own_keys())
+        .filter(|key| !ELSEWHERE.contains(&key.name()) && !is_apart(key.name()))
+    {
         let beside = beside(key.name());
         let default = typed(beside).expect("the defaults are valid");
         let other = |value: &&str| {
@@ -330,11 +436,6 @@ fn invalid_values_are_refused_with_key_value_and_reason() {
             "log.segment.bytes=100",
             "server.properties line 1: Invalid value 100 for configuration log.segment.bytes: Value must be \
              at least 1048576",
-        ),
-        (
-            "listeners=SSL://:9092",
-            "server.properties line 1: Invalid value SSL://:9092 for configuration listeners: SSL is SSL, \
-             but only PLAINTEXT is supported yet",
         ),
         (
             "controller.quorum.voters=2@a:1,3@b:1",

@@ -16,7 +16,7 @@ const INTENDED: &[(&str, &str)] = &[
     ("| Kafka: Class ", "Milena loads no classes; the key has no effect, with a warning"),
     ("| Kafka: principal.builder.class must implement", "Milena loads no classes"),
     ("replica.selector.class=", "Kafka loads the class later and then stops"),
-    ("authorizer.class.name=", "Milena has no authorizer and does not start without a configured one"),
+    ("authorizer.class.name=", "only the StandardAuthorizer is built in"),
     ("default.replication.factor=", "Kafka starts, but refuses topics without a replication factor"),
     ("broker.heartbeat.interval.ms=", "Kafka starts, but sends heartbeats without a pause or too late"),
     (

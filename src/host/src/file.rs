@@ -257,6 +257,10 @@ impl File for HostFile {
         Some(self.0.file.as_fd())
     }
 
+    fn handle(&self) -> Option<Arc<dyn File>> {
+        Some(Arc::new(self.clone()))
+    }
+
     fn as_any(&self) -> &dyn Any {
         self
     }

@@ -122,6 +122,11 @@ pub trait File: Send + Sync + Any + fmt::Debug {
     fn len<'a>(&'a self) -> BoxFuture<'a, Result<u64>>;
     /// The file descriptor, for sendfile(2) in `host`; `None` in `sim`.
     fn fd(&self) -> Option<BorrowedFd<'_>>;
+    /// Another handle of this file, for a read that outlives the borrow, as TLS needs it in
+    /// [`crate::WriteHalf::poll_send_file`]. `None` if the implementation has none.
+    fn handle(&self) -> Option<Arc<dyn File>> {
+        None
+    }
     /// For downcasts in the implementation that created the file.
     fn as_any(&self) -> &dyn Any;
 }

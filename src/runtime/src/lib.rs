@@ -22,7 +22,8 @@ use milena_types::Instant;
 
 pub use clock::Clock;
 pub use disk::{Disk, Entry, EntryKind, File, Open, Space, Storage};
-pub use network::{Connection, ConnectionSecurity, Listener, Network, ReadHalf, SecurityProtocol, WriteHalf};
+pub use milena_config::SecurityProtocol;
+pub use network::{Connection, ConnectionSecurity, Listener, Network, ReadHalf, WriteHalf};
 pub use off_lane::{OffLane, Slot};
 pub use shared::{Interleave, Shared};
 pub use signal::Signal;

@@ -3,6 +3,8 @@
 use std::net::{IpAddr, SocketAddr};
 use std::task::{Context, Poll};
 
+use milena_config::SecurityProtocol;
+
 use crate::io::{AsyncRead, AsyncWrite, ErrorKind, Result};
 use crate::{BoxFuture, File};
 
@@ -29,13 +31,6 @@ pub trait Listener: Send + Sync {
     /// Waits for the next connection. An error concerns only one connection or a temporary lack of resources,
     /// so the caller continues after a pause.
     fn accept<'a>(&'a mut self) -> BoxFuture<'a, Result<Connection>>;
-}
-
-/// The security of a listener's connections: Kafka's `security.protocol`.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub enum SecurityProtocol {
-    /// `PLAINTEXT`: no authentication and no encryption.
-    Plaintext,
 }
 
 /// What the transport knows about the other side.

@@ -55,8 +55,8 @@ pub(super) static KEYS: &[Key] = &[
         .supported("The pause after a failed request to a controller, in milliseconds."),
     key("controller.quorum.voters", Kind::List, Text(""), Any)
         .supported("The voters, as id@host:port. Used only if the metadata log does not hold them (`kraft.version` 0)."),
-    key("controller.quota.window.num", Kind::Int, Text("11"), AtLeast(1)),
-    key("controller.quota.window.size.seconds", Kind::Int, Text("1"), AtLeast(1)),
+    key("controller.quota.window.num", Kind::Int, Text("11"), AtLeast(1)).supported("The number of samples over which the quota of controller mutations is measured."),
+    key("controller.quota.window.size.seconds", Kind::Int, Text("1"), AtLeast(1)).supported("The length of one sample of the quota of controller mutations."),
     key("controller.socket.timeout.ms", Kind::Int, Text("30000"), Any),
     key("create.topic.policy.class.name", Kind::Class, Null, Any),
     key("delete.records.purgatory.purge.interval.requests", Kind::Int, Text("1"), Any),
@@ -99,8 +99,8 @@ pub(super) static KEYS: &[Key] = &[
     key("process.roles", Kind::List, Required, SomeOf(&["broker", "controller"]))
         .milena_default("broker,controller")
         .supported("The roles of this node: `broker`, `controller`, or both."),
-    key("quota.window.num", Kind::Int, Text("11"), AtLeast(1)),
-    key("quota.window.size.seconds", Kind::Int, Text("1"), AtLeast(1)),
+    key("quota.window.num", Kind::Int, Text("11"), AtLeast(1)).supported("The number of samples over which quotas of clients are measured."),
+    key("quota.window.size.seconds", Kind::Int, Text("1"), AtLeast(1)).supported("The length of one sample of the quotas of clients."),
     key("replica.fetch.backoff.ms", Kind::Int, Text("1000"), AtLeast(0))
         .supported("How long a follower pauses the fetching of a partition after an error, in milliseconds."),
     key("replica.fetch.max.bytes", Kind::Int, Text("1048576"), AtLeast(0))

@@ -1,0 +1,215 @@
+//! The security settings of a node: TLS and SASL for each listener and for its own connections, the authorizer,
+//! delegation tokens, and the windows of quotas.
+
+mod client;
+mod listener;
+mod sasl;
+mod secret;
+mod source;
+mod tls;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+pub use client::ClientSecuritySettings;
+pub use listener::ListenerSecuritySettings;
+pub use sasl::SaslSettings;
+pub use secret::Secret;
+pub use tls::{ClientAuth, TlsSettings};
+pub(crate) use tls::{http_tls, is_dynamic};
+
+use self::listener::OfListener;
+use self::source::Source;
+use crate::network::{self, Network};
+use crate::server::{flag, int, millis, size};
+use crate::{ConfigError, SecurityProtocol, Settings};
+
+const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+
+/// The security settings of a node.
+#[derive(Clone, PartialEq, Debug)]
+pub struct SecurityConfig {
+    /// The settings of each of `listeners`, by its name in upper case.
+    pub listeners: BTreeMap<String, ListenerSecuritySettings>,
+    /// For connections to other brokers: the settings of the inter-broker listener.
+    pub inter_broker: ClientSecuritySettings,
+    /// For connections to controllers: the settings of the first of `controller.listener.names`.
+    pub controller: ClientSecuritySettings,
+    /// `java.security.auth.login.config`: the JAAS file for mechanisms without `sasl.jaas.config`.
+    pub jaas_file: Option<String>,
+    /// `connection.failed.authentication.delay.ms`.
+    pub failed_authentication_delay: Duration,
+    /// `sasl.server.max.receive.size`: the largest request before authentication, in bytes.
+    pub sasl_max_receive_size: usize,
+    /// Set if `authorizer.class.name` is.
+    pub authorizer: Option<AuthorizerSettings>,
+    /// `delegation.token.*`.
+    pub tokens: TokenSettings,
+    /// `quota.window.*`.
+    pub quota_window: QuotaWindow,
+    /// `controller.quota.window.*`.
+    pub controller_quota_window: QuotaWindow,
+    /// `milena.allow.open.listeners`.
+    pub allows_open_listeners: bool,
+    /// `milena.audit.log`: the file for audit events. `None`: the node's log.
+    pub audit_log: Option<String>,
+}
+
+/// The settings of Kafka's StandardAuthorizer.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct AuthorizerSettings {
+    /// `super.users`, each as `type:name`.
+    pub super_users: Vec<String>,
+    /// `allow.everyone.if.no.acl.found`.
+    pub allow_everyone_if_no_acl_found: bool,
+}
+
+/// The settings of delegation tokens.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct TokenSettings {
+    /// `delegation.token.secret.key`. `None`: tokens are disabled.
+    pub secret_key: Option<Secret>,
+    /// `delegation.token.max.lifetime.ms`.
+    pub max_lifetime: Duration,
+    /// `delegation.token.expiry.time.ms`: how long a token is valid without renewal.
+    pub expiry_time: Duration,
+    /// `delegation.token.expiry.check.interval.ms`.
+    pub expiry_check_interval: Duration,
+}
+
+/// The samples over which a quota measures a rate.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct QuotaWindow {
+    /// The number of samples, at least 1.
+    pub samples: u32,
+    /// The length of one sample, at least a second.
+    pub size: Duration,
+}
+
+impl SecurityConfig {
+    /// Adds a warning for each security key that no listener uses.
+    pub(crate) fn new(
+        settings: &Settings,
+        network: &Network,
+        warnings: &mut Vec<String>,
+    ) -> Result<SecurityConfig, ConfigError> {
+        let source = Source::Node(settings, &[]);
+        source.class("client.quota.callback.class", None)?;
+        let mut listeners = BTreeMap::new();
+        for listener in &network.listeners {
+            let of = OfListener { settings, name: &listener.name, protocol: listener.security };
+            listeners.insert(listener.name.clone(), of.server()?);
+        }
+        let client = |name: &str, protocol, key| {
+            let client = OfListener { settings, name, protocol }.client(key)?;
+            let enabled = listeners.get(name).map(|listener| &listener.sasl);
+            match client.sasl.as_ref().zip(enabled) {
+                Some((own, enabled)) if enabled.iter().all(|one| one.mechanism != own.mechanism) => {
+                    Err(settings
+                        .refuse(key, format!("it must be in sasl.enabled.mechanisms of listener {name}")))
+                }
+                _ => Ok(client),
+            }
+        };
+        let between_brokers = listeners.get(&network.inter_broker).map(ListenerSecuritySettings::protocol);
+        let between_brokers = between_brokers.unwrap_or(SecurityProtocol::Plaintext);
+        let controller = network.controller_names.first().map_or("", String::as_str);
+        let config = SecurityConfig {
+            inter_broker: client(
+                &network.inter_broker,
+                between_brokers,
+                "sasl.mechanism.inter.broker.protocol",
+            )?,
+            controller: client(
+                controller,
+                network.controller_protocol,
+                "sasl.mechanism.controller.protocol",
+            )?,
+            listeners,
+            jaas_file: source.text("java.security.auth.login.config"),
+            failed_authentication_delay: millis(settings, "connection.failed.authentication.delay.ms"),
+            sasl_max_receive_size: usize::try_from(int(settings, "sasl.server.max.receive.size"))
+                .unwrap_or(size(settings, "socket.request.max.bytes")),
+            authorizer: authorizer(settings)?,
+            tokens: TokenSettings {
+                secret_key: source.secret("delegation.token.secret.key"),
+                max_lifetime: millis(settings, "delegation.token.max.lifetime.ms"),
+                expiry_time: millis(settings, "delegation.token.expiry.time.ms"),
+                expiry_check_interval: millis(settings, "delegation.token.expiry.check.interval.ms"),
+            },
+            quota_window: window(settings, "quota.window"),
+            controller_quota_window: window(settings, "controller.quota.window"),
+            allows_open_listeners: flag(settings, "milena.allow.open.listeners"),
+            audit_log: source.text("milena.audit.log"),
+        };
+        warn_of_unused(settings, network, warnings);
+        Ok(config)
+    }
+}
+
+fn window(settings: &Settings, prefix: &str) -> QuotaWindow {
+    let number = |name: &str| int(settings, &format!("{prefix}.{name}")).unsigned_abs();
+    QuotaWindow { samples: number("num"), size: Duration::from_secs(number("size.seconds").into()) }
+}
+
+fn authorizer(settings: &Settings) -> Result<Option<AuthorizerSettings>, ConfigError> {
+    const KEY: &str = "authorizer.class.name";
+    match settings.get(KEY) {
+        None | Some("") => return Ok(None),
+        Some(STANDARD_AUTHORIZER) => {}
+        Some(_) => {
+            let expected = format!("Milena cannot load Java classes; only {STANDARD_AUTHORIZER} is built in");
+            return Err(settings.refuse(KEY, expected));
+        }
+    }
+    let users = settings.get("super.users").unwrap_or_default().split(';').map(str::trim);
+    let super_users: Vec<String> = users.filter(|user| !user.is_empty()).map(str::to_owned).collect();
+    if let Some(wrong) = super_users.iter().find(|user| !user.contains(':')) {
+        let expected =
+            format!("`{wrong}` is not a principal such as User:ann; separate several with semicolons");
+        return Err(settings.refuse("super.users", expected));
+    }
+    let allow_everyone_if_no_acl_found = flag(settings, "allow.everyone.if.no.acl.found");
+    Ok(Some(AuthorizerSettings { super_users, allow_everyone_if_no_acl_found }))
+}
+
+/// Such keys look like protection, and Kafka ignores them too.
+fn warn_of_unused(settings: &Settings, network: &Network, warnings: &mut Vec<String>) {
+    const JAAS: &str = "sasl.jaas.config";
+    const NEEDS_PREFIX: &str = "a node reads it only as listener.name.LISTENER.MECHANISM.sasl.jaas.config";
+    if settings.get(JAAS).is_some() {
+        warnings.push(format!("{}: `{JAAS}` has no effect, as {NEEDS_PREFIX}", settings.origin(JAAS)));
+    }
+    if settings.get("super.users").is_some()
+        && settings.get("authorizer.class.name").is_none_or(str::is_empty)
+    {
+        let origin = settings.origin("super.users");
+        warnings.push(format!("{origin}: `super.users` has no effect, as authorizer.class.name is not set"));
+    }
+    for (name, _, origin) in settings.of_listeners() {
+        let Some((scope, key)) = network::split_listener_key(name) else { continue };
+        if key.name().starts_with("max.") {
+            continue;
+        }
+        let scope = scope.to_ascii_uppercase();
+        let without = |mechanism: &str| scope.strip_suffix(mechanism)?.strip_suffix('.');
+        let of_mechanism = sasl::MECHANISMS.into_iter().find_map(without);
+        let listener = of_mechanism.unwrap_or(&scope);
+        let reason = match network.protocol_of(listener) {
+            None => format!("`listeners` has no {listener}"),
+            Some(_) if name != name.to_ascii_lowercase() => "its prefix is not in lower case".to_owned(),
+            Some(protocol) if !uses(protocol, key.name()) => format!("{listener} is {}", protocol.name()),
+            Some(_) if key.name() == JAAS && of_mechanism.is_none() => NEEDS_PREFIX.to_owned(),
+            Some(_) => continue,
+        };
+        warnings.push(format!("{origin}: `{name}` has no effect, as {reason}"));
+    }
+}
+
+fn uses(protocol: SecurityProtocol, key: &str) -> bool {
+    match key {
+        "principal.builder.class" => protocol != SecurityProtocol::Plaintext,
+        _ if key.starts_with("ssl.") => protocol.uses_tls(),
+        _ => protocol.uses_sasl(),
+    }
+}

@@ -1,0 +1,134 @@
+//! The security settings of one listener: its own keys, `listener.name.NAME.KEY`, override those of the node.
+
+use super::source::{Refusal, Source};
+use super::{ClientAuth, ClientSecuritySettings, SaslSettings, TlsSettings, sasl};
+use crate::{ConfigError, InvalidConfig, SecurityProtocol, Settings, broker_keys};
+
+const MECHANISMS: &str = "sasl.enabled.mechanisms";
+
+/// How a listener secures its connections. The default is plaintext.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct ListenerSecuritySettings {
+    /// Set for SSL and SASL_SSL.
+    pub tls: Option<TlsSettings>,
+    /// One entry for each of `sasl.enabled.mechanisms`. Empty unless the protocol is SASL_PLAINTEXT or SASL_SSL.
+    pub sasl: Vec<SaslSettings>,
+}
+
+impl ListenerSecuritySettings {
+    /// The listener's protocol.
+    pub fn protocol(&self) -> SecurityProtocol {
+        SecurityProtocol::of(self.tls.is_some(), !self.sasl.is_empty())
+    }
+
+    /// Whether every client must prove its identity.
+    pub fn authenticates(&self) -> bool {
+        !self.sasl.is_empty() || self.tls.as_ref().is_some_and(|tls| tls.client_auth == ClientAuth::Required)
+    }
+}
+
+/// The keys of one listener.
+#[derive(Clone, Copy)]
+pub(super) struct OfListener<'a> {
+    pub(super) settings: &'a Settings,
+    pub(super) name: &'a str,
+    pub(super) protocol: SecurityProtocol,
+}
+
+impl OfListener<'_> {
+    fn prefix(self) -> String {
+        format!("listener.name.{}.", self.name.to_ascii_lowercase())
+    }
+
+    /// The settings for accepting connections.
+    pub(super) fn server(self) -> Result<ListenerSecuritySettings, ConfigError> {
+        if self.protocol != SecurityProtocol::Plaintext {
+            Source::Node(self.settings, &[self.prefix()])
+                .class("principal.builder.class", Some("DefaultKafkaPrincipalBuilder"))?;
+        }
+        let tls = self.tls()?;
+        if tls.as_ref().is_some_and(|tls| !tls.has_key()) {
+            return Err(ConfigError::Contradiction(format!(
+                "listener {} is {} and needs a certificate: set ssl.keystore.location to a PEM or PKCS12 file",
+                self.name,
+                self.protocol.name()
+            )));
+        }
+        let mechanisms = if self.protocol.uses_sasl() { self.mechanisms()? } else { Vec::new() };
+        let sasl = mechanisms.into_iter().map(|mechanism| self.sasl(mechanism)).collect::<Result<_, _>>()?;
+        Ok(ListenerSecuritySettings { tls, sasl })
+    }
+
+    /// The settings for connecting to this listener on other nodes, with the mechanism that `mechanism_key` names.
+    /// Without one it is the first that is enabled, since Kafka's default is GSSAPI.
+    pub(super) fn client(self, mechanism_key: &str) -> Result<ClientSecuritySettings, ConfigError> {
+        let tls = self.tls()?;
+        if !self.protocol.uses_sasl() {
+            return Ok(ClientSecuritySettings { tls, sasl: None });
+        }
+        let mechanism = match self.settings.get(mechanism_key) {
+            Some(name) => sasl::mechanism(name).map_err(|why| self.settings.refuse(mechanism_key, why))?,
+            None => self.mechanisms()?[0],
+        };
+        Ok(ClientSecuritySettings { tls, sasl: Some(self.sasl(mechanism)?) })
+    }
+
+    pub(super) fn tls(self) -> Result<Option<TlsSettings>, Refusal> {
+        if !self.protocol.uses_tls() {
+            return Ok(None);
+        }
+        let prefixes = [self.prefix()];
+        let source = Source::Node(self.settings, &prefixes);
+        let mut tls = TlsSettings::read(source)?;
+        // KIP-684: the node's value is meant for SSL listeners only
+        if self.protocol.uses_sasl() && source.find_prefixed("ssl.client.auth").is_none() {
+            tls.client_auth = ClientAuth::None;
+        }
+        Ok(Some(tls))
+    }
+
+    /// At least one.
+    fn mechanisms(self) -> Result<Vec<&'static str>, ConfigError> {
+        let prefixes = [self.prefix()];
+        let source = Source::Node(self.settings, &prefixes);
+        let names = source.list(MECHANISMS)?;
+        if names.is_empty() || source.find(MECHANISMS).is_none() {
+            return Err(ConfigError::Contradiction(format!(
+                "listener {} is {}: set {MECHANISMS} to some of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and \
+                 OAUTHBEARER (Kafka's default, GSSAPI, is not supported)",
+                self.name,
+                self.protocol.name()
+            )));
+        }
+        let parse = |name: &String| sasl::mechanism(name).map_err(|why| source.refuse(MECHANISMS, why));
+        Ok(names.iter().map(parse).collect::<Result<_, _>>()?)
+    }
+
+    fn sasl(self, mechanism: &str) -> Result<SaslSettings, Refusal> {
+        let prefixes = [format!("{}{}.", self.prefix(), mechanism.to_ascii_lowercase()), self.prefix()];
+        let source = Source::Node(self.settings, &prefixes);
+        let find = |name: &str| match name {
+            // as in Kafka, a JAAS entry counts only under the prefix of its mechanism
+            "sasl.jaas.config" => Source::Node(self.settings, &prefixes[..1]).find_prefixed(name),
+            _ => source.find(name),
+        };
+        let names = broker_keys().map(|key| key.name()).filter(|name| name.starts_with("sasl."));
+        Ok(SaslSettings {
+            mechanism: mechanism.to_owned(),
+            values: names.filter_map(|name| Some((name.to_owned(), find(name)?.0.to_owned()))).collect(),
+            max_reauth: source.millis("connections.max.reauth.ms")?,
+        })
+    }
+}
+
+impl Settings {
+    /// The TLS settings of the listener `name`, or `None` if `protocol` has no TLS. With [`Settings::under`] it
+    /// gives the settings after a dynamic change.
+    pub fn tls_of(
+        &self,
+        name: &str,
+        protocol: SecurityProtocol,
+    ) -> Result<Option<TlsSettings>, InvalidConfig> {
+        OfListener { settings: self, name, protocol }.tls().map_err(|refusal| refusal.invalid)
+    }
+}

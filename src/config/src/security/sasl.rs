@@ -1,0 +1,38 @@
+//! The `sasl.*` keys of one mechanism, on a listener or in a client. `milena-security` parses the values.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::time::Duration;
+
+/// The mechanisms that Milena supports.
+pub(super) const MECHANISMS: [&str; 4] = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"];
+
+/// The settings of one mechanism. `Debug` shows no values.
+#[derive(Clone, PartialEq, Eq, Default)]
+pub struct SaslSettings {
+    /// The mechanism, in upper case.
+    pub mechanism: String,
+    /// Every `sasl.*` key that is set for it, without the prefixes of listener and mechanism.
+    pub values: BTreeMap<String, String>,
+    /// `connections.max.reauth.ms`: the longest session on a listener. `None`: no limit.
+    pub max_reauth: Option<Duration>,
+}
+
+impl fmt::Debug for SaslSettings {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SaslSettings")
+            .field("mechanism", &self.mechanism)
+            .field("keys", &self.values.keys())
+            .field("max_reauth", &self.max_reauth)
+            .finish()
+    }
+}
+
+/// The supported mechanism `name`, or what is expected instead.
+pub(super) fn mechanism(name: &str) -> Result<&'static str, &'static str> {
+    let supported = MECHANISMS.into_iter().find(|mechanism| mechanism.eq_ignore_ascii_case(name));
+    supported.ok_or(match name.eq_ignore_ascii_case("GSSAPI") {
+        true => "GSSAPI (Kerberos) is not supported; use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER",
+        false => "the mechanisms are PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER",
+    })
+}
