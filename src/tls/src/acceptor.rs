@@ -1,0 +1,85 @@
+//! The server's side of TLS.
+
+use std::fmt;
+use std::sync::Arc;
+
+use milena_config::TlsSettings;
+use milena_runtime::{Connection, Runtime};
+use rustls::{ServerConfig, ServerConnection};
+
+use crate::configs::Peers;
+use crate::handshake::handshake;
+use crate::mapping::MappingRules;
+use crate::reloading::Reloading;
+use crate::{HandshakeError, TlsError};
+
+/// Encrypts accepted connections. Clones share the stores.
+#[derive(Clone)]
+pub struct TlsAcceptor {
+    runtime: Runtime,
+    stores: Arc<Reloading<ServerConfig>>,
+    rules: Arc<MappingRules>,
+    alpn: Arc<[Vec<u8>]>,
+}
+
+impl TlsAcceptor {
+    /// Reads the stores and checks them: format, passwords, that the key belongs to the certificate, and that the
+    /// certificate is valid now.
+    pub async fn load(runtime: &Runtime, settings: TlsSettings) -> Result<TlsAcceptor, TlsError> {
+        TlsAcceptor::with(runtime, settings, Peers::Trusted).await
+    }
+
+    /// As [`TlsAcceptor::load`], for the listener between brokers: the trust store must accept the own certificate,
+    /// now and after each change.
+    pub async fn load_between_nodes(
+        runtime: &Runtime,
+        settings: TlsSettings,
+    ) -> Result<TlsAcceptor, TlsError> {
+        TlsAcceptor::with(runtime, settings, Peers::Nodes).await
+    }
+
+    async fn with(runtime: &Runtime, settings: TlsSettings, peers: Peers) -> Result<TlsAcceptor, TlsError> {
+        let rules = Arc::new(MappingRules::parse(&settings.principal_mapping_rules)?);
+        let stores = Arc::new(Reloading::new(settings, peers));
+        stores.config(runtime).await?;
+        Ok(TlsAcceptor { runtime: runtime.clone(), stores, rules, alpn: Arc::new([]) })
+    }
+
+    /// An acceptor with the same stores that offers these application protocols, the preferred one first.
+    #[must_use]
+    pub fn with_alpn(&self, protocols: &[&str]) -> TlsAcceptor {
+        TlsAcceptor { alpn: protocols.iter().map(|name| name.as_bytes().to_vec()).collect(), ..self.clone() }
+    }
+
+    /// Does the handshake. The result has the distinguished name of the client's certificate, if it showed one.
+    /// There is no timeout; the future may be dropped, which closes the connection.
+    pub async fn accept(&self, connection: Connection) -> Result<Connection, HandshakeError> {
+        let mut config = self.stores.config(&self.runtime).await?;
+        if !self.alpn.is_empty() {
+            Arc::make_mut(&mut config).alpn_protocols = self.alpn.to_vec();
+        }
+        handshake(&self.runtime, ServerConnection::new(config)?.into(), connection).await
+    }
+
+    /// The user name that `ssl.principal.mapping.rules` gives to `distinguished_name`. Fails if no rule applies.
+    pub fn principal_name(&self, distinguished_name: &str) -> Result<String, TlsError> {
+        self.rules.apply(distinguished_name)
+    }
+
+    /// Whether the stores of `settings` could replace the current ones. Changes nothing.
+    pub async fn check(&self, settings: TlsSettings) -> Result<(), TlsError> {
+        self.stores.check(&self.runtime, settings).await
+    }
+
+    /// Uses the stores of `settings` for new connections. While they cannot be used, the earlier ones stay, and the
+    /// reason is logged.
+    pub async fn reconfigure(&self, settings: TlsSettings) {
+        self.stores.reconfigure(&self.runtime, settings).await;
+    }
+}
+
+impl fmt::Debug for TlsAcceptor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("TlsAcceptor")
+    }
+}

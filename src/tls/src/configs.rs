@@ -1,0 +1,217 @@
+//! Builds the configurations of rustls from settings and the contents of their stores.
+//!
+//! Sessions are never resumed, so every connection is checked with the current trust store.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_config::{ClientAuth, TlsSettings};
+use milena_runtime::Clock;
+use rustls::client::Resumption;
+use rustls::crypto::{CryptoProvider, ring};
+use rustls::pki_types::UnixTime;
+use rustls::server::NoServerSessionStorage;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::time_provider::TimeProvider;
+use rustls::version::{TLS12, TLS13};
+use rustls::{ClientConfig, ServerConfig, SupportedCipherSuite, SupportedProtocolVersion};
+
+use crate::certificate::Purpose;
+use crate::files::Contents;
+use crate::stores::Store;
+use crate::trust::Trust;
+use crate::verifier::{OfClients, OfServers};
+use crate::{TlsError, keys};
+
+/// Versions that Java knows and has disabled. Old configurations list them beside TLSv1.2.
+const OLD_VERSIONS: [&str; 4] = ["SSLv2Hello", "SSLv3", "TLSv1", "TLSv1.1"];
+
+/// Which certificates a side expects of the other.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Peers {
+    /// Those of the trust store.
+    Trusted,
+    /// Those of the trust store, and the other side is a node with the same trust store.
+    Nodes,
+    /// Only the own certificate.
+    Itself,
+    /// Every certificate.
+    Unchecked,
+}
+
+/// The configuration of a server or a client.
+pub(crate) trait Side: Sized + Send + Sync + 'static {
+    /// Whether this side needs a trust store to check the other one.
+    fn checks_others(settings: &TlsSettings) -> Result<bool, TlsError>;
+    fn build(settings: &TlsSettings, parts: Parts) -> Result<Self, TlsError>;
+}
+
+/// What both sides are built from.
+pub(crate) struct Parts {
+    pub(crate) key: Option<Arc<CertifiedKey>>,
+    trust: Option<Trust>,
+    provider: Arc<CryptoProvider>,
+    versions: Vec<&'static SupportedProtocolVersion>,
+    time: Arc<WallClock>,
+}
+
+impl Parts {
+    /// Takes milliseconds: the keys of encrypted stores are derived slowly on purpose.
+    pub(crate) fn new(
+        settings: &TlsSettings,
+        contents: &Contents,
+        peers: Peers,
+        clock: Arc<dyn Clock>,
+    ) -> Result<Parts, TlsError> {
+        let time = Arc::new(WallClock(clock));
+        let provider = Arc::new(provider(settings)?);
+        let versions = versions(settings, &provider)?;
+        let key = contents.keystore.as_ref().map(|bytes| Store::of_keys(settings, bytes));
+        let key = key.map(|store| keys::certified_key(&store?, time.now())).transpose()?;
+        let own = key.as_ref().and_then(|key| key.cert.split_first());
+        let trust = match (&contents.truststore, own) {
+            (Some(bytes), _) => Some(Trust::new(Store::of_trust(settings, bytes)?.certificates, &provider)),
+            (None, Some((leaf, _))) if peers == Peers::Itself => Some(Trust::only(leaf.clone(), &provider)),
+            (None, _) if peers == Peers::Unchecked => Some(Trust::everything(&provider)),
+            (None, _) => None,
+        };
+        if let (Peers::Nodes, Some(trust), Some((leaf, intermediates))) = (peers, &trust, own) {
+            let as_client = (settings.client_auth != ClientAuth::None).then_some(Purpose::Client);
+            for purpose in [Purpose::Server].into_iter().chain(as_client) {
+                trust.verify(leaf, intermediates, purpose, time.now()).map_err(|error| {
+                    TlsError(format!("brokers would not accept each other with this key store: {error}"))
+                })?;
+            }
+        }
+        Ok(Parts { key, trust, provider, versions, time })
+    }
+}
+
+impl Side for ServerConfig {
+    fn checks_others(settings: &TlsSettings) -> Result<bool, TlsError> {
+        let has_trust = settings.truststore_location.is_some() || settings.truststore_certificates.is_some();
+        match (settings.client_auth, has_trust) {
+            (ClientAuth::None, _) => Ok(false),
+            (_, true) => Ok(true),
+            // Java would take the system's CAs, and so accept a certificate that anyone can get
+            (_, false) => Err(TlsError(
+                "ssl.client.auth needs ssl.truststore.location with the CA of the clients".into(),
+            )),
+        }
+    }
+
+    fn build(settings: &TlsSettings, parts: Parts) -> Result<ServerConfig, TlsError> {
+        let key = parts.key.ok_or_else(|| TlsError("a TLS server needs ssl.keystore.location".into()))?;
+        let builder = ServerConfig::builder_with_details(parts.provider, parts.time);
+        let builder = builder.with_protocol_versions(&parts.versions).map_err(unusable)?;
+        let builder = match parts.trust.filter(|_| settings.client_auth != ClientAuth::None) {
+            Some(trust) => {
+                let verifier = OfClients::new(trust, settings.client_auth == ClientAuth::Required);
+                builder.with_client_cert_verifier(Arc::new(verifier))
+            }
+            None => builder.with_no_client_auth(),
+        };
+        let mut config = builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(key)));
+        config.session_storage = Arc::new(NoServerSessionStorage {});
+        config.send_tls13_tickets = 0;
+        config.ignore_client_order = !settings.cipher_suites.is_empty();
+        Ok(config)
+    }
+}
+
+impl Side for ClientConfig {
+    fn checks_others(_: &TlsSettings) -> Result<bool, TlsError> {
+        Ok(true)
+    }
+
+    fn build(settings: &TlsSettings, parts: Parts) -> Result<ClientConfig, TlsError> {
+        let trust = parts.trust.ok_or_else(|| TlsError("ssl.keystore.location is not set".into()))?;
+        let verifier = Arc::new(OfServers { trust, checks_host_name: settings.checks_host_name });
+        let builder = ClientConfig::builder_with_details(parts.provider, parts.time);
+        let builder = builder.with_protocol_versions(&parts.versions).map_err(unusable)?;
+        let builder = builder.dangerous().with_custom_certificate_verifier(verifier);
+        let mut config = match parts.key {
+            Some(key) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(key))),
+            None => builder.with_no_client_auth(),
+        };
+        config.resumption = Resumption::disabled();
+        Ok(config)
+    }
+}
+
+fn unusable(error: rustls::Error) -> TlsError {
+    TlsError(format!("the TLS settings cannot be used: {error}"))
+}
+
+#[allow(deprecated, reason = "ring has no post-quantum key exchange, which the docs say")]
+pub(crate) fn all_of_ring() -> CryptoProvider {
+    ring::default_provider()
+}
+
+/// Suites of the list that rustls does not have are skipped: they only allow more.
+fn provider(settings: &TlsSettings) -> Result<CryptoProvider, TlsError> {
+    let mut provider = all_of_ring();
+    if settings.cipher_suites.is_empty() {
+        return Ok(provider);
+    }
+    let name =
+        |suite: &SupportedCipherSuite| suite.suite().as_str().unwrap_or_default().replace("TLS13_", "TLS_");
+    let all = provider.cipher_suites;
+    let find = |wanted: &String| all.iter().find(|suite| name(suite) == *wanted).copied();
+    provider.cipher_suites = settings.cipher_suites.iter().filter_map(find).collect();
+    if provider.cipher_suites.is_empty() {
+        let names = all.iter().map(name).collect::<Vec<_>>().join(", ");
+        return Err(TlsError(format!("ssl.cipher.suites has none of the supported suites: {names}")));
+    }
+    Ok(provider)
+}
+
+/// The enabled versions that have a cipher suite.
+fn versions(
+    settings: &TlsSettings,
+    provider: &CryptoProvider,
+) -> Result<Vec<&'static SupportedProtocolVersion>, TlsError> {
+    let known = [("TLSv1.3", &TLS13), ("TLSv1.2", &TLS12)];
+    let wanted = &settings.enabled_protocols;
+    let is_unknown =
+        |name: &&String| !OLD_VERSIONS.contains(&name.as_str()) && known.iter().all(|one| one.0 != *name);
+    if let Some(name) = wanted.iter().find(is_unknown) {
+        return Err(TlsError(format!(
+            "ssl.enabled.protocols has `{name}`; the versions are TLSv1.2 and TLSv1.3"
+        )));
+    }
+    let enabled = known.iter().filter(|(name, _)| wanted.is_empty() || wanted.iter().any(|one| one == name));
+    let mut versions: Vec<_> = enabled.map(|(_, version)| *version).collect();
+    if versions.is_empty() {
+        return Err(TlsError("ssl.enabled.protocols must contain TLSv1.2 or TLSv1.3".into()));
+    }
+    versions.retain(|version| provider.cipher_suites.iter().any(|suite| suite.version() == *version));
+    match versions.is_empty() {
+        true => {
+            Err(TlsError("ssl.cipher.suites has no suite for the versions in ssl.enabled.protocols".into()))
+        }
+        false => Ok(versions),
+    }
+}
+
+/// The wall clock of the seam, for rustls.
+struct WallClock(Arc<dyn Clock>);
+
+impl WallClock {
+    fn now(&self) -> UnixTime {
+        UnixTime::since_unix_epoch(Duration::from_millis(u64::try_from(self.0.wall().0).unwrap_or(0)))
+    }
+}
+
+impl TimeProvider for WallClock {
+    fn current_time(&self) -> Option<UnixTime> {
+        Some(self.now())
+    }
+}
+
+impl fmt::Debug for WallClock {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("WallClock")
+    }
+}

@@ -1,0 +1,82 @@
+//! Reads the files that settings name, through the seam.
+
+use milena_config::TlsSettings;
+use milena_runtime::{Open, Runtime, io};
+
+use crate::TlsError;
+
+/// The largest file, in bytes. The CA file of a Linux system has about 200 KB.
+const FILE_MAX: u64 = 16 << 20;
+/// Where systems keep their trusted CAs: Debian, Red Hat, SUSE, Alpine and macOS.
+const SYSTEM_CAS: [&str; 4] = [
+    "/etc/ssl/certs/ca-certificates.crt",
+    "/etc/pki/tls/certs/ca-bundle.crt",
+    "/etc/ssl/ca-bundle.pem",
+    "/etc/ssl/cert.pem",
+];
+
+/// The content of the file at `path`. A file of more than 16 MiB is an error.
+pub async fn read_file(runtime: &Runtime, path: &str) -> io::Result<Vec<u8>> {
+    let (directory, name) = match path.rsplit_once('/') {
+        Some(("", name)) => ("/", name),
+        Some(parts) => parts,
+        None => (".", path),
+    };
+    let file = runtime.storage.attach(directory, false).await?.open(name, Open::Read).await?;
+    let len = file.len().await?;
+    if len > FILE_MAX {
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, format!("{path} is larger than 16 MiB")));
+    }
+    let mut bytes = vec![0; len as usize];
+    let read = file.read_up_to_at(0, &mut bytes).await?;
+    bytes.truncate(read);
+    Ok(bytes)
+}
+
+/// The bytes of the stores, from files or from the settings themselves.
+#[derive(PartialEq, Eq)]
+pub(crate) struct Contents {
+    pub(crate) keystore: Option<Vec<u8>>,
+    /// `None` if no trust is needed.
+    pub(crate) truststore: Option<Vec<u8>>,
+}
+
+impl Contents {
+    pub(crate) async fn read(
+        runtime: &Runtime,
+        settings: &TlsSettings,
+        needs_trust: bool,
+    ) -> Result<Contents, TlsError> {
+        let keystore = match (&settings.keystore_key, &settings.keystore_location) {
+            (Some(key), _) => {
+                let chain = settings.keystore_certificate_chain.as_ref().map_or("", |chain| chain.expose());
+                Some([key.expose(), chain].join("\n").into_bytes())
+            }
+            (None, Some(path)) => Some(named_by("ssl.keystore.location", runtime, path).await?),
+            (None, None) => None,
+        };
+        let truststore = match (&settings.truststore_certificates, &settings.truststore_location) {
+            _ if !needs_trust => None,
+            (Some(text), _) => Some(text.expose().as_bytes().to_vec()),
+            (None, Some(path)) => Some(named_by("ssl.truststore.location", runtime, path).await?),
+            (None, None) => Some(system_cas(runtime).await?),
+        };
+        Ok(Contents { keystore, truststore })
+    }
+}
+
+async fn named_by(key: &str, runtime: &Runtime, path: &str) -> Result<Vec<u8>, TlsError> {
+    if path.contains("-----BEGIN") {
+        return Err(TlsError(format!("{key} must be the path of a file, not PEM text")));
+    }
+    read_file(runtime, path).await.map_err(|error| TlsError(format!("{key}: {error}")))
+}
+
+async fn system_cas(runtime: &Runtime) -> Result<Vec<u8>, TlsError> {
+    for path in SYSTEM_CAS {
+        if let Ok(bytes) = read_file(runtime, path).await {
+            return Ok(bytes);
+        }
+    }
+    Err(TlsError("this system has no file of trusted CAs: set ssl.truststore.location".into()))
+}

@@ -1,0 +1,48 @@
+//! The handshake of either side. rustls limits its size: a message has at most 64 KiB.
+
+use std::future::poll_fn;
+
+use milena_runtime::{Connection, ConnectionSecurity, Runtime, SecurityProtocol, io};
+
+use crate::HandshakeError;
+use crate::certificate::Certificate;
+use crate::stream::{self, Incoming};
+
+/// Runs the handshake of `tls` on `connection`, and returns the encrypted connection.
+pub(crate) async fn handshake(
+    runtime: &Runtime,
+    mut tls: rustls::Connection,
+    connection: Connection,
+) -> Result<Connection, HandshakeError> {
+    let Connection { local, peer, read, mut write, .. } = connection;
+    let mut incoming = Incoming::new(read);
+    loop {
+        poll_fn(|cx| stream::poll_send(&mut tls, &mut *write, cx)).await?;
+        if !tls.is_handshaking() {
+            break;
+        }
+        if incoming.is_empty() && poll_fn(|cx| incoming.poll_fill(cx, 0)).await? == 0 {
+            return Err(closed(&tls).into());
+        }
+        if let Err(error) = incoming.feed(&mut tls) {
+            // the alert tells the other side why; the first error matters more than one in sending it
+            let _ = poll_fn(|cx| stream::poll_send(&mut tls, &mut *write, cx)).await;
+            return Err(error.into());
+        }
+    }
+    let leaf = tls.peer_certificates().and_then(<[_]>::first);
+    let tls_identity = leaf.map(|der| Certificate::parse(der).map(|leaf| leaf.subject())).transpose()?;
+    let security = ConnectionSecurity { protocol: SecurityProtocol::Ssl, tls_identity };
+    let (read, write) = stream::halves(runtime, tls, incoming, write);
+    Ok(Connection { local, peer, security, read, write })
+}
+
+fn closed(tls: &rustls::Connection) -> io::Error {
+    let text = match tls {
+        rustls::Connection::Client(client) if client.protocol_version().is_none() => {
+            "the server closed the connection at the start of the TLS handshake; the listener may not use TLS"
+        }
+        _ => "the connection was closed during the TLS handshake",
+    };
+    io::Error::new(io::ErrorKind::UnexpectedEof, text)
+}

@@ -1,0 +1,148 @@
+//! Keeps a side's configuration in step with its settings and files. The files are compared when a connection is
+//! made, so no task or timer is needed. What cannot be used never replaces what works.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_config::TlsSettings;
+use milena_runtime::Runtime;
+use milena_runtime::sync::Mutex;
+use milena_types::Instant;
+use rustls::sign::CertifiedKey;
+
+use crate::TlsError;
+use crate::certificate::Certificate;
+use crate::configs::{Parts, Peers, Side};
+use crate::files::Contents;
+
+/// The shortest time between two looks at the files.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A configuration, and what it was made from.
+struct Loaded<C> {
+    settings: Arc<TlsSettings>,
+    contents: Contents,
+    key: Option<Arc<CertifiedKey>>,
+    config: Arc<C>,
+}
+
+struct State<C> {
+    /// The latest settings. Those of `loaded` are older while these cannot be used.
+    wanted: Arc<TlsSettings>,
+    loaded: Option<Arc<Loaded<C>>>,
+    next_check: Instant,
+    /// The last problem, so that it is logged once.
+    logged: Option<TlsError>,
+}
+
+pub(crate) struct Reloading<C> {
+    peers: Peers,
+    state: Mutex<State<C>>,
+}
+
+impl<C: Side> Reloading<C> {
+    pub(crate) fn new(settings: TlsSettings, peers: Peers) -> Reloading<C> {
+        let state = State { wanted: Arc::new(settings), loaded: None, next_check: Instant(0), logged: None };
+        Reloading { peers, state: Mutex::new(state) }
+    }
+
+    /// The configuration for a new connection. Fails only if none has ever been loaded.
+    pub(crate) async fn config(&self, runtime: &Runtime) -> Result<Arc<C>, TlsError> {
+        let now = runtime.clock.now();
+        let mut state = self.state.lock().await;
+        let wanted = state.wanted.clone();
+        let Some(old) = state.loaded.clone() else {
+            let first = self.load(runtime, wanted, None).await?;
+            state.next_check = now.after(CHECK_INTERVAL);
+            return Ok(state.loaded.insert(first).config.clone());
+        };
+        if now < state.next_check {
+            return Ok(old.config.clone());
+        }
+        state.next_check = now.after(CHECK_INTERVAL);
+        // other connections do not wait for the files
+        drop(state);
+        let new = self.load(runtime, wanted.clone(), Some(old.clone())).await;
+        let mut state = self.state.lock().await;
+        match new {
+            _ if !Arc::ptr_eq(&state.wanted, &wanted) => {}
+            Ok(new) => {
+                if !Arc::ptr_eq(&new, &old) {
+                    let (keystore, truststore) = (&wanted.keystore_location, &wanted.truststore_location);
+                    tracing::info!(keystore, truststore, "new connections use the changed TLS stores");
+                }
+                (state.loaded, state.logged) = (Some(new), None);
+            }
+            Err(error) if state.logged.as_ref() == Some(&error) => {}
+            Err(error) => {
+                tracing::error!("the earlier TLS stores stay in use: {error}");
+                state.logged = Some(error);
+            }
+        }
+        Ok(state.loaded.as_ref().unwrap_or(&old).config.clone())
+    }
+
+    /// Whether `settings` could replace the current ones.
+    pub(crate) async fn check(&self, runtime: &Runtime, settings: TlsSettings) -> Result<(), TlsError> {
+        let old = self.state.lock().await.loaded.clone();
+        self.load(runtime, Arc::new(settings), old).await.map(drop)
+    }
+
+    /// Uses `settings` from now on, or from when their files can be used.
+    pub(crate) async fn reconfigure(&self, runtime: &Runtime, settings: TlsSettings) {
+        let mut state = self.state.lock().await;
+        if *state.wanted == settings {
+            return;
+        }
+        (state.wanted, state.next_check) = (Arc::new(settings), Instant(0));
+        drop(state);
+        // without an earlier configuration, the next connection reports the error
+        let _ = self.config(runtime).await;
+    }
+
+    /// Returns `old` if nothing has changed.
+    async fn load(
+        &self,
+        runtime: &Runtime,
+        settings: Arc<TlsSettings>,
+        old: Option<Arc<Loaded<C>>>,
+    ) -> Result<Arc<Loaded<C>>, TlsError> {
+        let peers = self.peers;
+        let needs_trust = match peers {
+            Peers::Trusted | Peers::Nodes => C::checks_others(&settings)? || peers == Peers::Nodes,
+            Peers::Itself | Peers::Unchecked => false,
+        };
+        let contents = Contents::read(runtime, &settings, needs_trust).await?;
+        if let Some(old) = old.as_ref().filter(|old| old.settings == settings && old.contents == contents) {
+            return Ok(old.clone());
+        }
+        let clock = runtime.clock.clone();
+        let build = move || {
+            let parts = Parts::new(&settings, &contents, peers, clock)?;
+            let key = parts.key.clone();
+            if let Some((old, new)) = old.as_ref().and_then(|old| old.key.as_ref()).zip(key.as_ref()) {
+                check_same_names(&settings, old, new)?;
+            }
+            let config = Arc::new(C::build(&settings, parts)?);
+            Ok(Arc::new(Loaded { settings, contents, key, config }))
+        };
+        runtime.blocking(build).await
+    }
+}
+
+/// Kafka's rule: another name is another principal, and a host name that is gone locks clients out.
+fn check_same_names(settings: &TlsSettings, old: &CertifiedKey, new: &CertifiedKey) -> Result<(), TlsError> {
+    let Some((old, new)) = old.cert.first().zip(new.cert.first()) else { return Ok(()) };
+    let (old, new) = (Certificate::parse(old)?, Certificate::parse(new)?);
+    if !settings.allows_dn_changes && !old.subject().eq_ignore_ascii_case(&new.subject()) {
+        let name = old.subject();
+        return Err(new.refuse(&format!("cannot replace that of {name} without ssl.allow.dn.changes=true")));
+    }
+    let names = new.alternative_names();
+    match old.alternative_names().iter().find(|name| !settings.allows_san_changes && !names.contains(name)) {
+        Some(name) => {
+            Err(new.refuse(&format!("lacks the earlier name {name}, which needs ssl.allow.san.changes=true")))
+        }
+        None => Ok(()),
+    }
+}
