@@ -78,6 +78,7 @@ def write_properties(path, settings):
     with open(path, "w", encoding="ascii") as file:
         for key, value in settings.items():
             text = str(value).replace("\\", "\\\\").replace("\n", "\\n")
+            text = "".join(char if char.isascii() else f"\\u{ord(char):04x}" for char in text)
             file.write(f"{key}={text}\n")
     return path
 
@@ -112,7 +113,7 @@ class Authority:
         issued = Issued(self, f"{self.directory}/{name}")
         request = f"{self.directory}/{name}.csr"
         names = ["-addext", f"subjectAltName={hosts}"] if hosts else []
-        run("openssl", "req", "-utf8", "-newkey", *self.algorithm, "-nodes", "-subj", subject or f"/CN={name}", *names, "-keyout", issued.key, "-out", request)
+        run("openssl", "req", "-utf8", "-multivalue-rdn", "-newkey", *self.algorithm, "-nodes", "-subj", subject or f"/CN={name}", *names, "-keyout", issued.key, "-out", request)
         run("openssl", "x509", "-req", "-in", request, "-CA", self.certificate, "-CAkey", self.key, "-days", str(days), "-copy_extensions", "copy", "-out", issued.certificate)
         run("openssl", "pkcs12", "-export", "-in", issued.certificate, "-inkey", issued.key, "-certfile", self.certificate, "-passout", f"pass:{PASSWORD}", "-out", issued.p12)
         with open(issued.pem, "wb") as both:

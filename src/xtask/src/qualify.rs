@@ -217,6 +217,16 @@ const SECTIONS: &[Section] = &[
         command: &["tests/groups/run"],
     },
     Section {
+        name: "security",
+        shows: "all proofs of TLS, SASL, ACLs, quotas and secured services, many beside Apache Kafka",
+        command: &["tests/security/run"],
+    },
+    Section {
+        name: "tls-cost",
+        shows: "the CPU for producing and fetching a GB over TLS, compared with Apache Kafka",
+        command: &["tests/with-milena", "tests/security/bench.py"],
+    },
+    Section {
         name: "sasl",
         shows: "Java's client, librdkafka and kafkajs work over TLS, mutual TLS, PLAIN, SCRAM, delegation tokens and OAUTHBEARER, and wrong credentials fail as on Apache Kafka",
         command: &["tests/with-milena", "tests/security/journeys.py"],
