@@ -1,0 +1,89 @@
+//! A rate, measured over the last samples as Kafka measures it.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use milena_config::QuotaWindow;
+use milena_types::Instant;
+
+/// The longest throttle time that a response can carry.
+const THROTTLE_MAX: Duration = Duration::from_millis(i32::MAX as u64);
+
+/// The samples over which rates are measured.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Windows {
+    /// The number of samples: Kafka's `quota.window.num`.
+    pub count: u32,
+    /// The length of a sample: Kafka's `quota.window.size.seconds`.
+    pub size: Duration,
+}
+
+impl Default for Windows {
+    fn default() -> Windows {
+        Windows { count: 11, size: Duration::from_secs(1) }
+    }
+}
+
+impl From<QuotaWindow> for Windows {
+    fn from(configured: QuotaWindow) -> Windows {
+        Windows { count: configured.samples, size: configured.size }
+    }
+}
+
+impl Windows {
+    /// The length of all samples.
+    pub(super) fn all(self) -> Duration {
+        self.size.saturating_mul(self.count)
+    }
+
+    /// The shortest period over which a rate is measured. After a pause, a client may use its quota for this
+    /// period at once. With a single sample Kafka takes 1 ms, in which no fetch fits.
+    pub(super) fn shortest(self) -> Duration {
+        self.size.saturating_mul(self.count.saturating_sub(1).max(1))
+    }
+}
+
+/// The amounts of the last samples, oldest first.
+#[derive(Default)]
+pub(super) struct Rate(VecDeque<Sample>);
+
+struct Sample {
+    start: Instant,
+    last: Instant,
+    amount: f64,
+}
+
+impl Rate {
+    pub(super) fn record(&mut self, windows: Windows, amount: f64, now: Instant) {
+        self.expire(windows, now);
+        match self.0.back_mut().filter(|sample| now.since(sample.start) < windows.size) {
+            Some(sample) => (sample.last, sample.amount) = (now, sample.amount + amount),
+            None => self.0.push_back(Sample { start: now, last: now, amount }),
+        }
+    }
+
+    /// How long the client must pause so that its rate, with `more` added, falls to `limit` per second.
+    pub(super) fn excess(&mut self, windows: Windows, limit: f64, more: f64, now: Instant) -> Duration {
+        self.expire(windows, now);
+        let amount = more + self.0.iter().map(|sample| sample.amount).sum::<f64>();
+        let mut period = self.0.front().map_or(Duration::ZERO, |oldest| now.since(oldest.start));
+        if period < windows.shortest() {
+            // whole samples are added, so the period still grows with the current one
+            let started = period.as_secs_f64() % windows.size.as_secs_f64();
+            period = windows.shortest().saturating_add(throttle_time(started));
+        }
+        throttle_time(amount / limit - period.as_secs_f64())
+    }
+
+    fn expire(&mut self, windows: Windows, now: Instant) {
+        while self.0.front().is_some_and(|oldest| now.since(oldest.last) >= windows.all()) {
+            self.0.pop_front();
+        }
+    }
+}
+
+/// `seconds` in whole milliseconds, within the range of a response.
+pub(super) fn throttle_time(seconds: f64) -> Duration {
+    // the cast saturates, and gives 0 for what is negative or not a number
+    Duration::from_millis((seconds * 1000.0).round() as u64).min(THROTTLE_MAX)
+}

@@ -1,0 +1,227 @@
+//! The quotas that the metadata stores, and the one that applies to a client.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use crate::SharedMap;
+
+/// What a quota limits.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Kind {
+    /// Bytes of produce requests per second.
+    Produce,
+    /// Bytes of fetch responses per second.
+    Fetch,
+    /// The time spent on requests, in percent of one thread.
+    Request,
+    /// Partitions created or deleted per second.
+    Mutation,
+    /// New connections per second. Only addresses have it, and they have no other kind.
+    Connection,
+}
+
+impl Kind {
+    /// All kinds.
+    pub const ALL: [Kind; 5] = [Kind::Produce, Kind::Fetch, Kind::Request, Kind::Mutation, Kind::Connection];
+
+    /// Kafka's name of the quota.
+    pub fn key(self) -> &'static str {
+        match self {
+            Kind::Produce => "producer_byte_rate",
+            Kind::Fetch => "consumer_byte_rate",
+            Kind::Request => "request_percentage",
+            Kind::Mutation => "controller_mutation_rate",
+            Kind::Connection => "connection_creation_rate",
+        }
+    }
+
+    /// The kind with this name.
+    pub fn of_key(key: &str) -> Option<Kind> {
+        Kind::ALL.into_iter().find(|kind| kind.key() == key)
+    }
+}
+
+/// The name of a user, a client id or an address. `None` is the default entity.
+pub type Name = Option<Arc<str>>;
+
+/// The target of a quota.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Entity {
+    /// All clients of a user.
+    User(Name),
+    /// All clients with a client id.
+    ClientId(Name),
+    /// The clients of a user (first) that have a client id (second).
+    UserAndClientId(Name, Name),
+    /// An address. A name that is not a literal IP address is stored, but matches no connection.
+    Ip(Name),
+}
+
+impl Entity {
+    /// Kafka's entity type of users.
+    pub const USER: &'static str = "user";
+    /// Kafka's entity type of client ids.
+    pub const CLIENT_ID: &'static str = "client-id";
+    /// Kafka's entity type of addresses.
+    pub const IP: &'static str = "ip";
+
+    /// The entity with these types and names, in any order. `None` if Kafka has no such combination.
+    pub fn from_parts<'a>(parts: impl IntoIterator<Item = (&'a str, Option<&'a str>)>) -> Option<Entity> {
+        let mut parts: Vec<_> = parts.into_iter().take(3).collect();
+        parts.sort_unstable();
+        let name = |name: Option<&str>| name.map(Arc::from);
+        match parts[..] {
+            [(Entity::USER, user)] => Some(Entity::User(name(user))),
+            [(Entity::CLIENT_ID, id)] => Some(Entity::ClientId(name(id))),
+            [(Entity::CLIENT_ID, id), (Entity::USER, user)] => {
+                Some(Entity::UserAndClientId(name(user), name(id)))
+            }
+            [(Entity::IP, address)] => Some(Entity::Ip(name(address))),
+            _ => None,
+        }
+    }
+
+    /// The types and names, ordered by type.
+    pub fn parts(&self) -> Vec<(&'static str, Option<&str>)> {
+        match self {
+            Entity::User(user) => vec![(Entity::USER, user.as_deref())],
+            Entity::ClientId(id) => vec![(Entity::CLIENT_ID, id.as_deref())],
+            Entity::UserAndClientId(user, id) => {
+                vec![(Entity::CLIENT_ID, id.as_deref()), (Entity::USER, user.as_deref())]
+            }
+            Entity::Ip(address) => vec![(Entity::IP, address.as_deref())],
+        }
+    }
+}
+
+/// The sender of a request.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Client {
+    user: Arc<str>,
+    id: Arc<str>,
+}
+
+impl Client {
+    /// `user` is the name of the principal, without its type. A request without a client id has the empty one.
+    pub fn new(user: &str, client_id: &str) -> Client {
+        Client { user: user.into(), id: client_id.into() }
+    }
+
+    /// The entities that match, in Kafka's order of precedence.
+    fn entities(&self) -> [Entity; 8] {
+        let (user, id) = (|| Some(self.user.clone()), || Some(self.id.clone()));
+        [
+            Entity::UserAndClientId(user(), id()),
+            Entity::UserAndClientId(user(), None),
+            Entity::User(user()),
+            Entity::UserAndClientId(None, id()),
+            Entity::UserAndClientId(None, None),
+            Entity::User(None),
+            Entity::ClientId(id()),
+            Entity::ClientId(None),
+        ]
+    }
+}
+
+/// The quota that applies to a client.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Limit {
+    /// The limit, in the unit of its kind. It is above zero.
+    pub rate: f64,
+    /// The clients that share it. The entity has no default names: a default applies to each name separately.
+    pub shared_by: Entity,
+}
+
+/// All stored quotas. Clones are cheap, and a change of a clone takes logarithmic time.
+#[derive(Clone, Default, PartialEq, Debug)]
+pub struct ClientQuotas {
+    /// By entity and key. Keys that this version does not know are kept.
+    values: SharedMap<Entity, BTreeMap<String, f64>>,
+    /// The names of the entities of each address, which has several spellings.
+    addresses: SharedMap<IpAddr, Vec<Arc<str>>>,
+}
+
+impl ClientQuotas {
+    /// Whether no quota is stored.
+    pub fn is_empty(&self) -> bool {
+        self.values.is_empty()
+    }
+
+    /// The number of entities that have a quota.
+    pub fn len(&self) -> usize {
+        self.values.len()
+    }
+
+    /// The value that is stored for exactly this entity.
+    pub fn get(&self, entity: &Entity, key: &str) -> Option<f64> {
+        self.values.get(entity)?.get(key).copied()
+    }
+
+    /// All entities with their values by key, in order.
+    pub fn iter(&self) -> impl Iterator<Item = (&Entity, &BTreeMap<String, f64>)> {
+        self.values.iter()
+    }
+
+    /// Stores a value, or removes it if it is `None`.
+    pub fn set(&mut self, entity: &Entity, key: &str, value: Option<f64>) {
+        let mut values = self.values.get(entity).cloned().unwrap_or_default();
+        match value {
+            Some(value) => values.insert(key.to_owned(), value),
+            None => values.remove(key),
+        };
+        if let Entity::Ip(Some(name)) = entity {
+            self.index_address(name, !values.is_empty());
+        }
+        match values.is_empty() {
+            true => self.values.remove(entity),
+            false => self.values.insert(entity.clone(), values),
+        };
+    }
+
+    fn index_address(&mut self, name: &Arc<str>, exists: bool) {
+        let Ok(address) = name.trim_matches(['[', ']']).parse::<IpAddr>() else { return };
+        let address = address.to_canonical();
+        let mut names = self.addresses.get(&address).cloned().unwrap_or_default();
+        names.retain(|other| other != name);
+        if exists {
+            names.push(name.clone());
+            names.sort_unstable();
+        }
+        match names.is_empty() {
+            true => self.addresses.remove(&address),
+            false => self.addresses.insert(address, names),
+        };
+    }
+
+    /// Whether a quota of any kind applies to `client`.
+    pub fn has_limit(&self, client: &Client) -> bool {
+        client.entities().iter().any(|entity| self.values.contains_key(entity))
+    }
+
+    /// The most specific quota of this kind for `client`.
+    pub fn limit(&self, kind: Kind, client: &Client) -> Option<Limit> {
+        let (user, id) = (|| Some(client.user.clone()), || Some(client.id.clone()));
+        client.entities().iter().find_map(|entity| {
+            let rate = self.rate(entity, kind)?;
+            let shared_by = match entity {
+                Entity::UserAndClientId(..) => Entity::UserAndClientId(user(), id()),
+                Entity::User(_) => Entity::User(user()),
+                _ => Entity::ClientId(id()),
+            };
+            Some(Limit { rate, shared_by })
+        })
+    }
+
+    /// The new connections per second that `address` may open. Of several spellings the lowest value counts.
+    pub fn connection_rate(&self, address: IpAddr) -> Option<f64> {
+        let names = self.addresses.get(&address.to_canonical()).into_iter().flatten();
+        let own = names.filter_map(|name| self.rate(&Entity::Ip(Some(name.clone())), Kind::Connection));
+        own.reduce(f64::min).or_else(|| self.rate(&Entity::Ip(None), Kind::Connection))
+    }
+
+    /// A value that is not above zero cannot be set, but the log may come from elsewhere.
+    fn rate(&self, entity: &Entity, kind: Kind) -> Option<f64> {
+        self.get(entity, kind.key()).filter(|rate| *rate > 0.0)
+    }
+}
