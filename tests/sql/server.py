@@ -13,11 +13,22 @@ import subprocess
 import sys
 import tempfile
 
+from kinds import check_table
 from support import Companion, broker, expect, install, until
 
 install("ksql-client", "ksql-python-ng==0.29.*", "httpx<0.28")
 os.environ["NO_PROXY"] = "127.0.0.1"
 MILENA = sys.argv[1]
+PASSED = []
+ASSERTIONS = """CREATE STREAM s (n INT) WITH (kafka_topic='s', format='JSON');
+CREATE TABLE t AS SELECT n, COUNT(*) AS c FROM s GROUP BY n HAVING COUNT(*) < 2;
+ASSERT STREAM s (n INT) WITH (kafka_topic='s', format='JSON');
+ASSERT TABLE t (n INT PRIMARY KEY, c BIGINT) WITH (kafka_topic='T', format='JSON');
+INSERT INTO s VALUES (1);
+INSERT INTO s VALUES (1);
+ASSERT VALUES t VALUES (1, 1);
+ASSERT NULL VALUES t (n) KEY (1);
+"""
 
 
 def milena(*arguments, lines=""):
@@ -44,6 +55,7 @@ def statements(server, folder):
         ("PRINT orders FROM BEGINNING INTERVAL 2 LIMIT 1", 'key: 1, value: {"N":100,"P":null}'),
         ("CREATE STREAM copy WITH (kafka_topic='orders', format='AVRO'); ALTER STREAM copy ADD COLUMN more INT; DESCRIBE copy", "MORE"),
         ("SHOW STREAMS; LIST TABLES", "SUMS"),
+        ("CREATE TABLE totals (id INT PRIMARY KEY, n INT) WITH (kafka_topic='totals', format='JSON', partitions=1); DESCRIBE totals", "TOTALS"),
         ("DESCRIBE sums EXTENDED", "writeQueries: CTAS_SUMS_2 (RUNNING)"),
         ("DESCRIBE TABLES; SHOW STREAMS EXTENDED", "readQueries: CTAS_SUMS_2"),
         ("SHOW TOPICS EXTENDED", "orders  2"),
@@ -60,10 +72,17 @@ def statements(server, folder):
         ("SHOW CONNECTORS; DESCRIBE CONNECTOR f; SHOW CONNECTOR PLUGINS", "FileStreamSource"),
         ("DROP CONNECTOR f; DROP CONNECTOR IF EXISTS f", "Dropped connector F"),
         ("DROP STREAM copy DELETE TOPIC", "ERROR milena: line 1:13: Refusing to delete"),
-        ("TERMINATE CTAS_SUMS_2; DROP TABLE sums DELETE TOPIC; DROP TYPE place; ASSERT NOT EXISTS SCHEMA SUBJECT 'SUMS-value'", "holds"),
+        ("DROP STREAM copy; DROP TABLE totals", "was dropped"),
+        ("CREATE TYPE pair AS ARRAY<INT>; DROP TYPE pair", "Dropped type"),
+        ("SET 'auto.offset.reset'='earliest'; CREATE STREAM big AS SELECT id, n FROM orders WHERE n > 50; UNSET 'auto.offset.reset'", "CSAS_BIG"),
+        ("CREATE OR REPLACE STREAM big AS SELECT id, n FROM orders WHERE n > 60", "CSAS_BIG"),
+        ("SET 'auto.offset.reset'='earliest'; INSERT INTO big SELECT id, n * 11 AS n FROM orders WHERE n = 2;"
+         "SELECT n FROM big WHERE n < 50 EMIT CHANGES LIMIT 1", "N\n22\n"),
+        ("TERMINATE CTAS_SUMS_2; TERMINATE ALL; DROP TABLE sums DELETE TOPIC; DROP TYPE place; ASSERT NOT EXISTS SCHEMA SUBJECT 'SUMS-value'", "holds"),
     ]:
         answer = milena("sql", "-s", server.url, statement)
         expect(f"{statement}: {answer}", shown in answer and ("ERROR" not in answer or "ERROR" in shown or "Not a" in shown), True)
+        PASSED.extend([] if "ERROR" in answer else [statement])
     until("the topics of the dropped table", lambda: [name for name in topics(server) if "SUMS" in name], [])
 
 
@@ -112,7 +131,9 @@ def queries(server, folder):
     with open(f"{folder}/test.sql", "w", encoding="utf-8") as file:
         start = "CREATE STREAM s (n INT) WITH (kafka_topic='s', format='JSON');\nINSERT INTO s VALUES (1);\n"
         file.write(f"--@test: a\n{start}ASSERT VALUES s VALUES (1);\n--@test: b\n--@expected.message: but got\n{start}ASSERT VALUES s VALUES (2);\n")
-    expect("a test file", milena("sql", "--test", f"{folder}/test.sql"), "passed a\npassed b\n")
+        file.write(f"--@test: c\n{ASSERTIONS}")
+    expect("a test file", milena("sql", "--test", f"{folder}/test.sql"), "passed a\npassed b\npassed c\n")
+    PASSED.append(ASSERTIONS)
 
 
 def stock_client(server):
@@ -160,4 +181,5 @@ with broker(sys.argv[2] if sys.argv[2:] else MILENA) as address, tempfile.Tempor
             queries(sql, scratch)
             stock_client(sql)
             takeover(address, sql, urls[0])
+check_table(PASSED)
 print("the statements, the REST API, the stock client and the takeover work")
