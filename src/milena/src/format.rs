@@ -9,6 +9,7 @@ use milena_config::{Endpoint, ServerConfig};
 use milena_log::meta_properties::MetaProperties;
 use milena_metalog::{MetaFormat, MetaLogError, ReplicaKey, Voter};
 use milena_runtime::{Runtime, io};
+use milena_security::sasl::AddScram;
 use milena_types::{DirectoryId, NodeId};
 use milena_wire::Str;
 use milena_wire::messages::feature_level_record::FeatureLevelRecord;
@@ -18,6 +19,9 @@ use crate::KRAFT_VERSIONS;
 use crate::data_directory::{self, DirectoryError, Mounted, random};
 use crate::listeners;
 use crate::quorum::controller_listener;
+
+/// The most users at formatting. With the limits of [`AddScram`], their records fit into the bootstrap file.
+const MAX_USERS: usize = 400;
 
 /// The initial voters.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -122,6 +126,8 @@ pub struct Formatting {
     pub first: Format,
     /// The initial feature levels; if empty, the newest ones.
     pub levels: Vec<(String, i16)>,
+    /// The SCRAM users that the cluster starts with.
+    pub users: Vec<AddScram>,
     /// Whether to skip directories that are already formatted or unusable.
     pub ignore: bool,
 }
@@ -129,7 +135,13 @@ pub struct Formatting {
 impl Formatting {
     /// Formats only new directories, for a cluster with the newest feature levels.
     pub fn of_the_rest(cluster_id: &str, first: Format) -> Formatting {
-        Formatting { cluster_id: cluster_id.to_owned(), first, levels: Vec::new(), ignore: true }
+        Formatting {
+            cluster_id: cluster_id.to_owned(),
+            first,
+            levels: Vec::new(),
+            users: Vec::new(),
+            ignore: true,
+        }
     }
 }
 
@@ -140,8 +152,15 @@ pub async fn format(
     config: &ServerConfig,
     asked: Formatting,
 ) -> Result<FormatOutcome, FormatError> {
-    let Formatting { cluster_id, first: format, levels, ignore } = asked;
+    let Formatting { cluster_id, first: format, mut levels, users, ignore } = asked;
     let cluster_id = cluster_id.as_str();
+    if users.len() > MAX_USERS {
+        return Err(FormatError::Request(format!("--add-scram can be given at most {MAX_USERS} times")));
+    }
+    if levels.is_empty() && !users.is_empty() {
+        // Kafka refuses bootstrap records without a metadata version
+        levels = milena_metadata::initial_levels();
+    }
     if !levels.is_empty() {
         milena_metadata::check_initial_levels(&levels).map_err(FormatError::Request)?;
     }
@@ -164,7 +183,10 @@ pub async fn format(
         if role.metadata {
             // as in Kafka, features at level 0 are not stored
             let named = levels.iter().filter(|(_, level)| *level > 0);
-            let (voters, bootstrap_records) = (voters.clone(), named.map(record).collect());
+            let credential = |user: &AddScram| user.to_record(|| runtime.entropy.next_u64());
+            let credentials = users.iter().map(credential).map(MetadataRecord::UserScramCredential);
+            let (voters, bootstrap_records) =
+                (voters.clone(), named.map(record).chain(credentials).collect());
             let form = MetaFormat { node_id, cluster_id, directory_id, voters, bootstrap_records };
             milena_metalog::format(runtime, &disk, form).await?;
         } else {

@@ -2,7 +2,6 @@
 //! moves it, so no timeout depends on the machine's load.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use milena_config::{Endpoint, HttpConfig, SaslSettings, Settings, parse_properties};
@@ -14,12 +13,12 @@ use milena_types::{Instant, Timestamp};
 
 use crate::{attach, load_key_set};
 
-#[derive(Clone, Default)]
-struct ManualClock(Arc<(AtomicU64, Signal)>);
+#[derive(Clone)]
+struct ManualClock(Arc<(Shared<Instant>, Signal)>);
 
 impl Clock for ManualClock {
     fn now(&self) -> Instant {
-        Instant(self.0.0.load(Ordering::SeqCst))
+        self.0.0.with_now(|now| *now)
     }
 
     fn wall(&self) -> Timestamp {
@@ -70,7 +69,7 @@ impl World {
     }
 
     fn pass(&self, seconds: u64) {
-        self.clock.0.0.fetch_add(seconds * 1_000_000_000, Ordering::SeqCst);
+        self.clock.0.0.with_now(|now| *now = now.after(Duration::from_secs(seconds)));
         self.clock.0.1.raise();
     }
 
@@ -99,7 +98,8 @@ fn with_provider(properties: &str, test: impl AsyncFnOnce(World)) {
     let (config, at) = (HttpConfig::new(&settings).unwrap(), Endpoint::parse("127.0.0.1:0").unwrap());
     let host = Host::new(HostOptions::default()).unwrap();
     host.block_on(async {
-        let (real, clock) = (host.runtime(), ManualClock::default());
+        let real = host.runtime();
+        let clock = ManualClock(Arc::new((real.shared(Instant(0)), Signal::new())));
         let provider = Arc::new(Provider {
             answer: real.shared((500, String::new())),
             requests: real.shared(Vec::new()),

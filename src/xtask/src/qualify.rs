@@ -82,6 +82,11 @@ const SECTIONS: &[Section] = &[
         command: &["tests/with-milena", "tests/sql/server.py"],
     },
     Section {
+        name: "sql-clients",
+        shows: "ksqlDB's command line and Java client, from $KSQL_CLASSPATH, work with the server",
+        command: &["tests/with-milena", "tests/sql/clients.py"],
+    },
+    Section {
         name: "sql-tutorials",
         shows: "five public ksqlDB tutorials in the folder $KSQL_TUTORIALS give their published results",
         command: &["tests/with-milena", "tests/sql/tutorials.py"],

@@ -1,5 +1,5 @@
-//! SaslHandshake and SaslAuthenticate on a listener without SASL: rejected as in Kafka, so that a client with SASL
-//! settings gets a clear error.
+//! SaslHandshake and SaslAuthenticate outside of a login, which `milena-rpc` handles: rejected as in Kafka, so that
+//! a client with SASL settings gets a clear error from a listener without SASL.
 
 use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_types::ErrorCode;
@@ -15,7 +15,10 @@ pub async fn handle(request: Request) -> ReplyFuture {
             Reply::of(&request, &SaslHandshakeResponse { error_code, ..Default::default() })
         }
         _ => {
-            let error_message = Some(Str::from("This listener does not authenticate clients."));
+            let error_message = Some(Str::from(match request.connection.security.protocol.uses_sasl() {
+                true => "SaslAuthenticate request received after successful authentication",
+                false => "This listener does not authenticate clients.",
+            }));
             Reply::of(&request, &SaslAuthenticateResponse { error_code, error_message, ..Default::default() })
         }
     };

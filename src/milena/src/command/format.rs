@@ -22,6 +22,8 @@ Examples:
       1@one:9093:DIRECTORY-ID,2@two:9093:DIRECTORY-ID,3@three:9093:DIRECTORY-ID
   milena format --config one.properties --cluster-id ID --standalone --release-version 4.3
                                                            brokers of Apache Kafka 4.3 can join
+  milena format --config one.properties --cluster-id ID --standalone \\
+      --add-scram 'SCRAM-SHA-512=[name=admin,password=secret]'
   milena format --config one.properties --cluster-id ID --ignore-formatted
                                                            a node that has run before has a new disk
   milena format --config three.properties --cluster-id ID --no-initial-controllers
@@ -50,6 +52,11 @@ pub struct FormatNode {
     /// Start the cluster with this feature level; may be given several times
     #[arg(long = "feature", short = 'f', value_name = "NAME=LEVEL")]
     features: Vec<String>,
+    /// Start the cluster with this user: SCRAM-SHA-256=[name=NAME,password=PASSWORD], or SCRAM-SHA-512; also
+    /// iterations, salt and saltedpassword. May be given several times; give all controllers the same
+    // parsed in `run`, because clap's errors would repeat the password
+    #[arg(long, short = 'S', value_name = "CREDENTIAL")]
+    add_scram: Vec<String>,
     /// Skip directories that are already formatted
     #[arg(long, short = 'g')]
     ignore_formatted: bool,
@@ -64,10 +71,15 @@ pub async fn run(runtime: &Runtime, asked: FormatNode) -> Result<(), Problem> {
         _ if asked.initial_controllers.is_empty() => Format::Configured,
         _ => Format::InitialControllers(asked.initial_controllers),
     };
+    let users = asked.add_scram.iter().zip(1..).map(|(text, number)| {
+        text.parse().map_err(|reason| format!("--add-scram number {number}: {reason}"))
+    });
+    let users = users.collect::<Result<_, _>>()?;
     let formatting = Formatting {
         cluster_id: asked.cluster_id,
         first: how,
         levels: levels(asked.release_version.as_deref(), &asked.features)?,
+        users,
         ignore: asked.ignore_formatted,
     };
     let done = milena::format(runtime, &config, formatting).await;
@@ -78,6 +90,11 @@ pub async fn run(runtime: &Runtime, asked: FormatNode) -> Result<(), Problem> {
     if formatted.is_empty() {
         let which = if left_out.is_empty() { "directories" } else { "others" };
         output::line(format_args!("all {which} are already formatted"));
+    }
+    if !asked.add_scram.is_empty() && !(config.roles.controller && formatted.iter().any(|one| one.metadata)) {
+        output::line(
+            "--add-scram has no effect here: it counts only when a controller of a new cluster is formatted",
+        );
     }
     for Formatted { path, directory, metadata } in formatted {
         let what = if metadata { ", the metadata log's" } else { "" };
