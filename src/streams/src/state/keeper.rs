@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
+
 use super::directory::Directory;
 use super::layers::Layers;
 use super::merge::Merged;
@@ -14,6 +16,8 @@ use super::{State, StateOptions};
 
 /// How often the ages of changes and of unused stores are looked at.
 const TICK: Duration = Duration::from_secs(1);
+/// How many stores are saved at a time, so that one is encoded while another waits for the disk.
+const SAVES_MAX: usize = 4;
 
 pub(super) struct Keeper {
     pub(super) state: Arc<State>,
@@ -54,8 +58,11 @@ impl Keeper {
             });
             // the end of the wait only makes it look again
             _ = common.runtime.timeout(TICK.min(self.options.save_interval), work).await;
-            for (store, with_table) in due {
-                self.save(&store, with_table).await?;
+            for stores in due.chunks(SAVES_MAX) {
+                let saves = stores.iter().map(|(store, with_table)| self.save(store, *with_table));
+                for garbage in join_all(saves).await {
+                    self.remove(garbage?).await?;
+                }
             }
         }
         Ok(())
@@ -69,11 +76,11 @@ impl Keeper {
         let is_full = common.used.with_now(|used| *used) > common.limit / 3 * 2;
         let size =
             |store: &&Arc<LocalStore>| store.layers.with_now(|all| all.can_save().then(|| all.table.bytes()));
-        let largest = stores.iter().filter(|store| is_full && size(store) > Some(0)).max_by_key(size);
+        let largest = stores.iter().filter(|_| is_full).filter_map(|store| size(&store)).max();
         let due = |store: &Arc<LocalStore>| {
-            let is_largest = largest.is_some_and(|largest| Arc::ptr_eq(largest, store));
+            let is_large = largest.is_some_and(|largest| size(&store) > Some(largest / 2));
             store.layers.with_now(|layers| {
-                let with_table = is_largest || layers.is_save_due(now, self.options.save_interval);
+                let with_table = is_large || layers.is_save_due(now, self.options.save_interval);
                 let is_due = with_table || layers.is_manifest_stale || self.is_abandoned(layers);
                 is_due.then(|| (store.clone(), with_table))
             })
@@ -89,12 +96,13 @@ impl Keeper {
     async fn save_for_exit(&self) -> Result<(), DiskError> {
         for store in self.state.all() {
             store.change(|layers| layers.is_damaged.then(|| layers.wipe()));
-            self.save(&store, true).await?;
+            self.remove(self.save(&store, true).await?).await?;
         }
         Ok(())
     }
 
-    async fn save(&self, store: &LocalStore, with_table: bool) -> Result<(), DiskError> {
+    /// Returns the runs that the store's manifest no longer lists.
+    async fn save(&self, store: &LocalStore, with_table: bool) -> Result<Vec<u64>, DiskError> {
         let frozen = store.change(|layers| {
             if self.is_abandoned(layers) {
                 tracing::info!(store = store.name, "the state of a task that runs elsewhere is removed");
@@ -112,11 +120,13 @@ impl Keeper {
             let run = writer.finish().await?;
             store.change(|layers| layers.saved(&frozen, run));
         }
-        if let Some((manifest, garbage)) = store.change(Layers::take_manifest) {
-            self.directory.write_manifest(&store.name, &manifest).await?;
-            self.directory.remove_runs(garbage).await?;
-        }
-        Ok(())
+        let Some((manifest, garbage)) = store.change(Layers::take_manifest) else { return Ok(Vec::new()) };
+        self.directory.write_manifest(&store.name, &manifest).await?;
+        Ok(garbage)
+    }
+
+    async fn remove(&self, runs: Vec<u64>) -> Result<(), DiskError> {
+        if runs.is_empty() { Ok(()) } else { self.directory.remove_runs(runs).await }
     }
 
     async fn merge_all(&self) -> Result<(), DiskError> {
