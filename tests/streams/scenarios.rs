@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use milena_client::{
     Client, FetchOptions, HostPort, Isolation, NewTopic, Offset, OffsetSpec, PartitionIndex, Producer,
-    ProducerConfig, ProducerRecord, Record, Timestamp, TopicName,
+    ProducerConfig, ProducerRecord, Record, Timestamp, TopicName, TransactionConfig, TransactionalProducer,
 };
 use milena_streams::{
     BoxError, Builder, Clock, JoinWindows, Lookup, Materialized, Processor, ProcessorContext, Reset, Role,
@@ -20,6 +20,7 @@ pub async fn all(client: Client, directory: String) {
     Box::pin(wrong_topics_are_named_at_the_start(lab("wrong"))).await;
     Box::pin(a_restart_keeps_the_state_and_a_reset_drops_it(lab("reset"))).await;
     Box::pin(a_query_finds_the_instance_with_the_key(lab("query"))).await;
+    Box::pin(a_store_answers_queries_while_it_is_restored(lab("restore"))).await;
     Box::pin(a_standby_takes_over_without_a_restore(lab("standby"))).await;
     Box::pin(bad_records_stop_the_instance_or_become_dead_letters(lab("bad"))).await;
     Box::pin(inputs_are_merged_by_time_and_global_tables_come_first(lab("order"))).await;
@@ -222,6 +223,25 @@ async fn a_query_finds_the_instance_with_the_key(lab: Lab) {
     both[owner].close().await.unwrap();
     lab.until(Lookup::Local { value: Some(2), role: Role::Active }, || count_of(&both[1 - owner], "a")).await;
     both[1 - owner].close().await.unwrap();
+}
+
+async fn a_store_answers_queries_while_it_is_restored(lab: Lab) {
+    lab.create(&[("in", 1), ("out", 1)]).await;
+    lab.send("in", &[("", "a", 1), ("", "a", 2)]).await;
+    let first = lab.start(1, &lab.counter(), &[]).await;
+    lab.until(["1", "2"], || lab.values("out")).await;
+    first.close().await.unwrap();
+    // a restore cannot end while its changelog has an open transaction
+    let mut producer =
+        TransactionalProducer::init(&lab.client, TransactionConfig::new("open")).await.unwrap();
+    let mut transaction = producer.begin().await.unwrap();
+    transaction.send(ProducerRecord::new(lab.topic("counts-changelog"), "aborted").key("a")).await.unwrap();
+    transaction.flush().await.unwrap();
+    let second = lab.start(2, &lab.counter(), &[]).await;
+    lab.until(Lookup::Local { value: Some(2), role: Role::Restoring }, || count_of(&second, "a")).await;
+    transaction.abort().await.unwrap();
+    lab.until(Lookup::Local { value: Some(2), role: Role::Active }, || count_of(&second, "a")).await;
+    second.close().await.unwrap();
 }
 
 async fn a_standby_takes_over_without_a_restore(lab: Lab) {
