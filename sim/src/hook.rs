@@ -70,6 +70,11 @@ impl Marks {
         self.is_healed = true;
     }
 
+    /// From now on no site fires.
+    pub(crate) fn stop_buggify(&mut self) {
+        self.buggify = false;
+    }
+
     fn fires(&mut self, name: &'static str) -> bool {
         if !self.buggify || (self.is_healed && name == HEARTBEAT_LEFT_OUT) {
             return false;

@@ -69,6 +69,8 @@ pub async fn run_phases(world: World) -> Counts {
         faults += inject_faults(&nodes, until.saturating_sub(world.now()).min(Duration::from_secs(3))).await;
     }
     nodes.heal();
+    // some sites delay every few writes by half a second, and a transaction that is always late never commits
+    world.lock().marks.stop_buggify();
     for task in tasks {
         task.join().await;
     }
