@@ -9,8 +9,8 @@ use milena_broker::{ControllerPort, NoController};
 use milena_config::ServerConfig;
 use milena_machine::{Decide, Now};
 use milena_metadata::{
-    CommittedReply, ConfigRules, Image, Metadata, Partition, Reply, Request, RequestInput, Settings,
-    TopicConfigEntry,
+    CommittedReply, ConfigRules, Image, Metadata, Partition, Reply, Request, RequestInput, Requester,
+    Settings, TopicConfigEntry,
 };
 use milena_runtime::{BoxFuture, Runtime};
 use milena_sim::World;
@@ -74,6 +74,7 @@ impl TestController {
             initial_levels: milena_metadata::initial_levels(),
             delete_topics: true,
             rules: Arc::new(AnyConfig),
+            security: Default::default(),
         };
         let (batches, cut_off) = (Vec::new(), BTreeSet::new());
         let inner = Inner { metadata: None, settings, batches, entropy: 1, cut_off };
@@ -157,7 +158,8 @@ impl TestController {
         };
         let entropy = (0..request.entropy_needed()).map(|_| draw()).collect();
         let metadata = inner.metadata.as_mut().expect("members ask once they have begun");
-        let outcome = metadata.decide(0, RequestInput { request, entropy, quorum: None }, now);
+        let outcome =
+            metadata.decide(0, RequestInput { request, requester: None, entropy, quorum: None }, now);
         let reply: Reply = outcome.replies.into_iter().next().expect("each is answered at once").1;
         inner.log(outcome.records);
         let visible_at = inner.metadata.as_ref().expect("it is there").image().next_offset();
@@ -199,6 +201,15 @@ impl ControllerPort for ControllerLink {
             // decided, but the reply is lost
             if runtime.random_below(50) == 0 { Err(NoController) } else { Ok(answered) }
         })
+    }
+
+    /// This controller has no authorizer and no quotas.
+    fn send_for(
+        &self,
+        request: Request,
+        _: Requester,
+    ) -> BoxFuture<'static, Result<CommittedReply, NoController>> {
+        self.send(request)
     }
 
     /// This controller has no quorum.

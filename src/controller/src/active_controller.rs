@@ -235,7 +235,14 @@ fn is_atomic(request: &Request) -> bool {
         | Request::CreatePartitions(_)
         | Request::UpdateFeatures(_)
         | Request::RegisterController(_)
-        | Request::AllocateProducerIds(_) => true,
+        | Request::AllocateProducerIds(_)
+        | Request::CreateAcls(_)
+        | Request::DeleteAcls(_)
+        | Request::AlterClientQuotas(_)
+        | Request::AlterScramCredentials(_)
+        | Request::CreateToken(_)
+        | Request::RenewToken(_)
+        | Request::ExpireToken(_) => true,
         Request::RegisterBroker(_)
         | Request::Heartbeat(_)
         | Request::AlterPartition(_)

@@ -7,14 +7,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use milena_metadata::{CommittedReply, Reply, Request};
+use milena_metadata::{CommittedReply, Reply, Request, Requester};
 use milena_metalog::{Endpoint, Leadership, MetaLog};
 use milena_probe::sometimes;
-use milena_rpc::{Reply as Sent, Request as Received, RpcClient, RpcConfig, RpcError};
+use milena_rpc::{ClientSecurity, Reply as Sent, Request as Received, RpcClient, RpcConfig, RpcError};
 use milena_runtime::{Lane, Runtime, Shared, select};
 use milena_types::{ErrorCode, Instant, Offset};
 
 use crate::ControllerService;
+use crate::messages::is_forwarded;
 use crate::port::{LeaderInfo, LocalController};
 use crate::service::Outcome;
 
@@ -39,6 +40,8 @@ pub struct ChannelConfig {
     /// The maximum wait for the response to a registration or heartbeat. It must be shorter than a session,
     /// so that a dead connection is replaced before the session ends.
     pub liveness_timeout: Duration,
+    /// How this node authenticates itself and the controllers.
+    pub security: ClientSecurity,
 }
 
 /// No active controller answered. It is unknown whether the request took effect.
@@ -78,8 +81,8 @@ enum Purpose {
 
 /// A request to the active controller.
 enum Query {
-    /// Requests a decision.
-    Decide(Request),
+    /// Requests a decision, for a client or for this node.
+    Decide(Box<Request>, Option<Requester>),
     /// Forwards a client's request unchanged.
     Forward(Received),
     /// Asks for the high watermark of the metadata log.
@@ -152,10 +155,17 @@ impl Channel {
         Channel(Arc::new(Inner { runtime, config, metalog, local, connections }))
     }
 
-    /// Sends `request` to the active controller and waits up to `patience` for its reply.
-    pub async fn send(&self, request: Request, patience: Duration) -> Result<CommittedReply, Unreachable> {
+    /// Sends `request` to the active controller and waits up to `patience` for its reply. The controller
+    /// checks the permissions of the `client`, or without one those of this node.
+    pub async fn send(
+        &self,
+        request: Request,
+        client: Option<Requester>,
+        patience: Duration,
+    ) -> Result<CommittedReply, Unreachable> {
         let deadline = self.0.runtime.now().monotonic.after(patience);
-        let (reply, visible_at) = match self.call(&Query::Decide(request), deadline).await? {
+        let (reply, visible_at) = match self.call(&Query::Decide(Box::new(request), client), deadline).await?
+        {
             QueryAnswer::Decided(reply, visible_at) => (reply, visible_at),
             QueryAnswer::Forwarded(_) | QueryAnswer::HighWatermark(_) => {
                 unreachable!("invariant broken: a decision got another answer")
@@ -262,8 +272,8 @@ impl Inner {
     }
 
     async fn call_remote(&self, query: &Query) -> Result<QueryAnswer, CallError> {
-        let request = match query {
-            Query::Decide(request) => request,
+        let (request, requester) = match query {
+            Query::Decide(request, requester) => (request.as_ref(), requester.as_ref()),
             Query::Forward(request) => {
                 let client = self.client(Purpose::Clients).await?;
                 return call::forward(&client, request).await.map(QueryAnswer::Forwarded);
@@ -281,8 +291,8 @@ impl Inner {
             _ => Purpose::Clients,
         };
         let client = self.client(purpose).await?;
-        let reply = call::call(&client, request).await?;
-        let visible_at = match call::is_client_request(request) {
+        let reply = call::call(&client, request, requester).await?;
+        let visible_at = match is_forwarded(request.key()) {
             // the high watermark now covers everything that the reply depends on
             true => call::high_watermark(&client).await.ok(),
             false => Some(Offset::ZERO),
@@ -293,8 +303,8 @@ impl Inner {
     /// Calls the controller in this process. Dropping the future does not cancel the request.
     async fn call_local(&self, local: &dyn LocalController, query: &Query) -> Result<QueryAnswer, CallError> {
         match query {
-            Query::Decide(request) => {
-                let answer = local.decide(request.clone()).await;
+            Query::Decide(request, requester) => {
+                let answer = local.decide(Request::clone(request), requester.clone()).await;
                 answer
                     .map(|CommittedReply { reply, visible_at }| QueryAnswer::Decided(reply, Some(visible_at)))
                     .map_err(|_| CallError::NotController)
@@ -326,6 +336,7 @@ impl Inner {
             connect_timeout: self.config.connect_timeout.min(timeout_max),
             request_timeout: self.config.request_timeout.min(timeout_max),
             lane: Lane::Control,
+            security: self.config.security.clone(),
             ..RpcConfig::new(&self.config.client_id)
         };
         let client = RpcClient::connect_with(&self.runtime, &to.host, to.port, &config).await?;

@@ -8,7 +8,7 @@
 
 use std::time::Duration;
 
-use milena_metadata::{ApiError, CommittedReply, Request};
+use milena_metadata::{ApiError, CommittedReply, Request, Requester};
 use milena_metalog::MetaLog;
 use milena_probe::sometimes;
 use milena_types::{ErrorCode, NodeId};
@@ -25,6 +25,7 @@ pub(crate) async fn register(
     controller: &Controller,
     metalog: &MetaLog,
     registration: &ControllerRegistrationRequest,
+    requester: Option<Requester>,
 ) -> Result<CommittedReply, NotController> {
     let (id, incarnation) = (NodeId(registration.controller_id), registration.incarnation_id);
     let request = Request::RegisterController(registration.clone());
@@ -41,7 +42,7 @@ pub(crate) async fn register(
         })
     });
     if !has_other_endpoints.await || !are_two(metalog, id).await {
-        return controller.call(request).await;
+        return controller.call(request, requester).await;
     }
     sometimes!("a controller with a duplicate id was rejected");
     let message =

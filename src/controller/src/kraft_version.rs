@@ -1,9 +1,9 @@
 //! UpdateFeatures with a new level of `kraft.version` (KIP-853), which is stored in the quorum's control
-//! records and not in metadata records. The whole request is validated first, then the quorum changes its
+//! records and not in metadata records. The whole request is authorized and validated first, then the quorum changes its
 //! level, and then the other features are changed. After a failure in between, a repeated request does the
 //! rest. An invalid request must never change the level.
 
-use milena_metadata::{ApiError, CommittedReply, KRAFT_VERSION, Reply, Request};
+use milena_metadata::{ApiError, CommittedReply, KRAFT_VERSION, Reply, Request, Requester};
 use milena_metalog::MetaLog;
 use milena_types::{ErrorCode, HighWatermark};
 use milena_wire::messages::update_features_request::UpdateFeaturesRequest;
@@ -22,9 +22,10 @@ pub(crate) async fn update(
     controller: &Controller,
     metalog: &MetaLog,
     (update, level): (&UpdateFeaturesRequest, i16),
+    requester: Option<Requester>,
 ) -> Result<CommittedReply, NotController> {
     let validation = UpdateFeaturesRequest { validate_only: true, ..update.clone() };
-    let validated = controller.call(Request::UpdateFeatures(validation)).await?;
+    let validated = controller.call(Request::UpdateFeatures(validation), requester.clone()).await?;
     if is_error(&validated.reply) {
         return Ok(validated);
     }
@@ -38,7 +39,7 @@ pub(crate) async fn update(
         let reply = request.error_reply(&ApiError::new(code, message));
         return Ok(CommittedReply { reply, ..validated });
     }
-    let answered = controller.call(request).await?;
+    let answered = controller.call(request, requester).await?;
     // the level is not in the image: a node knows it after it has read the quorum's control records
     let known = metalog.known_high_watermark().map_or(answered.visible_at, HighWatermark::offset);
     Ok(CommittedReply { visible_at: answered.visible_at.max(known), ..answered })

@@ -20,9 +20,10 @@
 //!
 //! `broker_liveness.rs` watches the brokers' processes through a connection to each. `service.rs` and
 //! `handler/` serve the controller listener, and `channel.rs` connects to the active controller on any node.
-//! `messages.rs` maps Kafka's messages to requests and replies.
+//! `messages.rs` maps Kafka's messages to requests and replies, and `authorization.rs` admits them.
 
 mod active_controller;
+mod authorization;
 mod broker_liveness;
 mod channel;
 mod duplicate_node_id;
@@ -30,6 +31,7 @@ mod handler;
 mod kraft_version;
 mod messages;
 mod port;
+mod principal_data;
 mod registration;
 mod service;
 mod shell;
@@ -39,10 +41,11 @@ mod tests;
 use std::sync::Arc;
 
 pub use channel::{Channel, ChannelConfig, Unreachable};
-use milena_metadata::{CommittedReply, Image, Request, Settings};
+use milena_metadata::{CommittedReply, Image, Request, Requester, Settings};
 use milena_metalog::MetaLog;
 use milena_runtime::sync::{mpsc, oneshot};
 use milena_runtime::{Lane, Runtime, Shared};
+use milena_security::sasl::{Credentials, DelegationToken, ScramCredential, ScramMechanism};
 use milena_types::NodeId;
 
 use broker_liveness::BrokerLiveness;
@@ -74,7 +77,7 @@ type Answer = Result<CommittedReply, NotController>;
 /// A message for the controller's task.
 enum Call {
     /// Requests a decision.
-    Decide { request: Request, answer: oneshot::Sender<Answer> },
+    Decide { request: Box<Request>, requester: Option<Requester>, answer: oneshot::Sender<Answer> },
     /// Reads the committed image.
     Read(Box<dyn FnOnce(&Image) + Send>),
 }
@@ -104,11 +107,16 @@ impl Controller {
     }
 
     /// Requests a decision, if this node is the active controller. Returns the reply when everything that it
-    /// depends on is committed. Dropping the future does not cancel the request.
-    pub async fn call(&self, request: Request) -> Result<CommittedReply, NotController> {
+    /// depends on is committed. Dropping the future does not cancel the request. A request without a
+    /// `requester` is this node's own and needs no permission.
+    pub async fn call(
+        &self,
+        request: Request,
+        requester: Option<Requester>,
+    ) -> Result<CommittedReply, NotController> {
         let (answer, answered) = oneshot::channel();
-        let stopped = NotController { leader: None };
-        self.calls.send(Call::Decide { request, answer }).await.map_err(|_| stopped)?;
+        let (request, stopped) = (Box::new(request), NotController { leader: None });
+        self.calls.send(Call::Decide { request, requester, answer }).await.map_err(|_| stopped)?;
         answered.await.unwrap_or(Err(stopped))
     }
 
@@ -125,9 +133,20 @@ impl Controller {
         result.await.ok()
     }
 
-    /// Reads the committed features and controllers, as far as this node has applied the log, active or not.
-    /// Does not wait for decisions or disks.
+    /// Reads the committed features, controllers, ACLs and credentials, as far as this node has applied the
+    /// log, active or not. Does not wait for decisions or disks.
     pub async fn read_summary<R>(&self, read: impl FnOnce(&Image) -> R) -> R {
         self.summary.with(|summary| read(summary)).await
+    }
+}
+
+/// The committed credentials, for logins on the controller listener.
+impl Credentials for Controller {
+    fn scram(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
+        self.summary.with_now(|summary| summary.scram(user, mechanism))
+    }
+
+    fn token(&self, id: &str) -> Option<DelegationToken> {
+        self.summary.with_now(|summary| summary.token(id))
     }
 }

@@ -1,53 +1,21 @@
 //! Maps the controller's requests and replies to Kafka's messages, for both ends of a connection. It must
 //! never look into a message.
 
-use milena_metadata::{Reply, Request};
+use milena_metadata::{Reply, Request, cluster_operation};
 use milena_rpc::{Reply as Sent, Request as Received, Ticket};
+use milena_security::acl::Operation;
 use milena_types::ErrorCode;
 use milena_wire::messages::delete_topics_response::DeleteTopicsResponse;
 use milena_wire::messages::update_features_response::UpdateFeaturesResponse;
 use milena_wire::{ApiKey, DecodeError};
 
-/// The APIs that need a decision of the active controller.
-pub(crate) const DECIDED: &[ApiKey] = &[
-    ApiKey::CreateTopics,
-    ApiKey::DeleteTopics,
-    ApiKey::IncrementalAlterConfigs,
-    ApiKey::AlterConfigs,
-    ApiKey::CreatePartitions,
-    ApiKey::ElectLeaders,
-    ApiKey::UnregisterBroker,
-    ApiKey::UnregisterController,
-    ApiKey::UpdateFeatures,
-    ApiKey::AlterPartitionReassignments,
-    ApiKey::ListPartitionReassignments,
-    ApiKey::AlterPartition,
-    ApiKey::AssignReplicasToDirs,
-    ApiKey::BrokerRegistration,
-    ApiKey::BrokerHeartbeat,
-    ApiKey::AllocateProducerIds,
-    ApiKey::ControllerRegistration,
-];
-
-/// Whether brokers forward this API for clients, in an Envelope (KIP-590).
+/// Whether brokers forward this API for clients, in an Envelope (KIP-590): all that the controller decides,
+/// except those of nodes.
 pub(crate) fn is_forwarded(key: ApiKey) -> bool {
-    matches!(
-        key,
-        ApiKey::CreateTopics
-            | ApiKey::DeleteTopics
-            | ApiKey::IncrementalAlterConfigs
-            | ApiKey::AlterConfigs
-            | ApiKey::CreatePartitions
-            | ApiKey::ElectLeaders
-            | ApiKey::UnregisterBroker
-            | ApiKey::UnregisterController
-            | ApiKey::UpdateFeatures
-            | ApiKey::AlterPartitionReassignments
-            | ApiKey::ListPartitionReassignments
-    )
+    Request::KEYS.contains(&key) && cluster_operation(key) != Some(Operation::ClusterAction)
 }
 
-/// Decodes a request, whose API must be in [`DECIDED`].
+/// Decodes a request, whose API must be in [`Request::KEYS`].
 pub(crate) fn decode(received: &Received) -> Result<Request, DecodeError> {
     Ok(match received.key {
         ApiKey::CreateTopics => Request::CreateTopics(received.decode()?),
@@ -67,6 +35,13 @@ pub(crate) fn decode(received: &Received) -> Result<Request, DecodeError> {
         ApiKey::BrokerHeartbeat => Request::Heartbeat(received.decode()?),
         ApiKey::AllocateProducerIds => Request::AllocateProducerIds(received.decode()?),
         ApiKey::ControllerRegistration => Request::RegisterController(received.decode()?),
+        ApiKey::CreateAcls => Request::CreateAcls(received.decode()?),
+        ApiKey::DeleteAcls => Request::DeleteAcls(received.decode()?),
+        ApiKey::AlterClientQuotas => Request::AlterClientQuotas(received.decode()?),
+        ApiKey::AlterUserScramCredentials => Request::AlterScramCredentials(received.decode()?),
+        ApiKey::CreateDelegationToken => Request::CreateToken(received.decode()?),
+        ApiKey::RenewDelegationToken => Request::RenewToken(received.decode()?),
+        ApiKey::ExpireDelegationToken => Request::ExpireToken(received.decode()?),
         other => unreachable!("invariant broken: {} needs no decision", other.name()),
     })
 }
@@ -91,6 +66,13 @@ pub(crate) fn encode(ticket: Ticket, reply: Reply) -> Sent {
         Reply::Heartbeat(response) => Sent::of(ticket, &response),
         Reply::AllocateProducerIds(response) => Sent::of(ticket, &response),
         Reply::RegisterController(response) => Sent::of(ticket, &response),
+        Reply::CreateAcls(response) => Sent::of(ticket, &response),
+        Reply::DeleteAcls(response) => Sent::of(ticket, &response),
+        Reply::AlterClientQuotas(response) => Sent::of(ticket, &response),
+        Reply::AlterScramCredentials(response) => Sent::of(ticket, &response),
+        Reply::CreateToken(response) => Sent::of(ticket, &response),
+        Reply::RenewToken(response) => Sent::of(ticket, &response),
+        Reply::ExpireToken(response) => Sent::of(ticket, &response),
     }
 }
 

@@ -1,7 +1,7 @@
 //! The controller's interfaces to the metadata log and to the local controller, which tests replace. They
 //! must not promise more than `metalog` does.
 
-use milena_metadata::{Image, Quorum, Request};
+use milena_metadata::{Image, Quorum, Request, Requester};
 use milena_metalog::{AppendError, Endpoint, Leadership, MetaEvent, MetaLog, MetaSubscription, Stopped};
 use milena_rpc::Request as Received;
 use milena_runtime::BoxFuture;
@@ -70,19 +70,19 @@ impl LeaderInfo for MetaLog {
 /// The controller in this process.
 pub(crate) trait LocalController: Send + Sync + 'static {
     /// Requests a decision.
-    fn decide(&self, request: Request) -> BoxFuture<'_, Answer>;
+    fn decide(&self, request: Request, requester: Option<Requester>) -> BoxFuture<'_, Answer>;
 
     /// Answers a client's request.
     fn outcome(&self, request: Received) -> BoxFuture<'_, Outcome>;
 }
 
 impl LocalController for ControllerService {
-    fn decide(&self, request: Request) -> BoxFuture<'_, Answer> {
-        Box::pin(self.call(request))
+    fn decide(&self, request: Request, requester: Option<Requester>) -> BoxFuture<'_, Answer> {
+        Box::pin(self.call(request, requester))
     }
 
     fn outcome(&self, request: Received) -> BoxFuture<'_, Outcome> {
-        Box::pin(ControllerService::outcome(self, request))
+        Box::pin(ControllerService::outcome(self, request, None))
     }
 }
 

@@ -50,7 +50,7 @@ pub fn register(runtime: &Runtime, channel: Channel, metalog: MetaLog, registrat
             own.sleep(CHECK).await;
         }
         loop {
-            let sent = channel.send(Request::RegisterController(request.clone()), PATIENCE).await;
+            let sent = channel.send(Request::RegisterController(request.clone()), None, PATIENCE).await;
             if sent == Err(Unreachable::Stopped) {
                 return;
             }

@@ -3,17 +3,21 @@
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
+use std::time::Duration;
 
 use milena_config::Settings;
-use milena_metadata::{ApiError, CommittedReply, Request as Decision};
+use milena_metadata::{ApiError, CommittedReply, Request as Decision, Requester};
 use milena_metalog::{MetaLog, RpcPort};
 use milena_rpc::{Call, Reply, ReplyFuture, Request, Service};
-use milena_runtime::BoxFuture;
-use milena_types::{ErrorCode, NodeId};
+use milena_runtime::{BoxFuture, Runtime, SecurityProtocol, Shared};
+use milena_security::Principal;
+use milena_security::acl::{Access, Authorizer};
+use milena_security::sasl::Credentials;
+use milena_types::{ErrorCode, HighWatermark, NodeId};
 use milena_wire::ApiKey;
 
-use crate::messages::{self, DECIDED};
-use crate::{Controller, NotController, duplicate_node_id, handler, kraft_version};
+use crate::authorization::{Authorization, refusal, requester_of};
+use crate::{Controller, NotController, duplicate_node_id, handler, kraft_version, messages};
 
 /// The configuration of the service.
 #[derive(Clone, Debug)]
@@ -24,12 +28,16 @@ pub struct ServiceConfig {
     pub node_id: NodeId,
     /// The node's properties.
     pub settings: Settings,
+    /// The authorizer, which the [`Controller`] must have as well.
+    pub authorizer: Option<Authorizer>,
 }
 
 /// The service of a controller.
 pub struct ControllerService {
     pub(crate) config: ServiceConfig,
     pub(crate) controller: Controller,
+    runtime: Runtime,
+    authorization: Option<Shared<Authorization>>,
     metalog: MetaLog,
     port: RpcPort,
 }
@@ -53,17 +61,31 @@ impl Outcome {
 impl ControllerService {
     /// Creates the service. `port` sends the metadata log's requests to other replicas.
     pub fn new(
+        runtime: &Runtime,
         config: ServiceConfig,
         controller: Controller,
         metalog: MetaLog,
         port: RpcPort,
     ) -> Arc<ControllerService> {
-        Arc::new(ControllerService { config, controller, metalog, port })
+        let authorization = config.authorizer.clone().map(|it| runtime.shared(Authorization::new(it)));
+        Arc::new(ControllerService {
+            config,
+            controller,
+            runtime: runtime.clone(),
+            authorization,
+            metalog,
+            port,
+        })
+    }
+
+    /// The committed SCRAM credentials and tokens, for logins on the controller listener.
+    pub fn credentials(&self) -> Arc<dyn Credentials> {
+        Arc::new(self.controller.clone())
     }
 
     /// The supported versions of `key`.
     pub(crate) fn versions(key: ApiKey) -> Option<RangeInclusive<i16>> {
-        let is_own = DECIDED.contains(&key)
+        let is_own = Decision::KEYS.contains(&key)
             || matches!(
                 key,
                 ApiKey::ApiVersions
@@ -71,20 +93,26 @@ impl ControllerService {
                     | ApiKey::DescribeConfigs
                     | ApiKey::Envelope
                     | ApiKey::DescribeAcls
-                    | ApiKey::CreateAcls
-                    | ApiKey::DeleteAcls
+                    | ApiKey::DescribeUserScramCredentials
+                    | ApiKey::SaslHandshake
+                    | ApiKey::SaslAuthenticate
             );
         if is_own { Some(key.versions()) } else { milena_metalog::supports(key) }
     }
 
     /// Requests a decision of this node's controller; see [`Controller::call`].
-    pub async fn call(&self, request: Decision) -> Result<CommittedReply, NotController> {
+    pub async fn call(
+        &self,
+        request: Decision,
+        requester: Option<Requester>,
+    ) -> Result<CommittedReply, NotController> {
         if let Decision::RegisterController(registration) = &request {
-            return duplicate_node_id::register(&self.controller, &self.metalog, registration).await;
+            return duplicate_node_id::register(&self.controller, &self.metalog, registration, requester)
+                .await;
         }
         match kraft_version::new_level(&request) {
-            Some(update) => kraft_version::update(&self.controller, &self.metalog, update).await,
-            None => self.controller.call(request).await,
+            Some(update) => kraft_version::update(&self.controller, &self.metalog, update, requester).await,
+            None => self.controller.call(request, requester).await,
         }
     }
 
@@ -95,7 +123,7 @@ impl ControllerService {
 
     /// Answers a request of this node's client, if this node is the active controller.
     pub async fn answer(&self, request: Request) -> Result<Reply, NotController> {
-        match self.outcome(request).await {
+        match self.outcome(request, None).await {
             Outcome::Reply(reply) => Ok(reply),
             Outcome::NotController(_) => Err(NotController { leader: self.metalog.leadership().leader }),
         }
@@ -106,21 +134,49 @@ impl ControllerService {
         self.metalog.leadership().is_self
     }
 
+    /// The permissions of the sender of `request`, or the reply if it may not use the API.
+    async fn admit(&self, request: &Request, client: Option<&Requester>) -> Result<Access, Outcome> {
+        let Some(authorization) = &self.authorization else { return Ok(Access::OPEN) };
+        let requester = client.cloned().unwrap_or_else(|| requester_of(request));
+        let (end, now) =
+            (self.metalog.known_high_watermark().map(HighWatermark::offset), self.runtime.clock.now());
+        let admitted = self.controller.read_summary(|image| {
+            authorization.with_now(|it| it.admit((image, end), (&requester, request.key), now))
+        });
+        admitted.await.map_err(|error| match error.code {
+            ErrorCode::NotController => Outcome::NotController(refusal(request, &error)),
+            _ => Outcome::Reply(refusal(request, &error)),
+        })
+    }
+
     /// Answers `request`, whose API and version must be supported, and which must not be an Envelope.
-    pub(crate) async fn outcome(&self, request: Request) -> Outcome {
+    /// `client` is its sender if a broker has forwarded it.
+    pub(crate) async fn outcome(&self, request: Request, client: Option<Requester>) -> Outcome {
         match request.key {
-            ApiKey::ApiVersions => Outcome::Reply(handler::api_versions::answer(self, &request).await),
+            ApiKey::ApiVersions => {
+                return Outcome::Reply(handler::api_versions::answer(self, &request).await);
+            }
+            ApiKey::SaslHandshake | ApiKey::SaslAuthenticate => {
+                return Outcome::Reply(handler::sasl::answer(&request));
+            }
+            _ => {}
+        }
+        let access = match self.admit(&request, client.as_ref()).await {
+            Ok(access) => access,
+            Err(refused) => return refused,
+        };
+        match request.key {
             ApiKey::DescribeCluster => {
                 let active = self.metalog.leadership().leader;
-                Outcome::Reply(handler::describe_cluster::answer(self, active, &request).await)
+                Outcome::Reply(handler::describe_cluster::answer(self, &access, active, &request).await)
             }
             ApiKey::DescribeConfigs => {
-                Outcome::Reply(handler::describe_configs::answer(self, &request).await)
+                Outcome::Reply(handler::describe_configs::answer(self, &access, &request).await)
             }
-            ApiKey::DescribeAcls | ApiKey::CreateAcls | ApiKey::DeleteAcls => {
-                Outcome::Reply(handler::acls::answer(&request))
+            ApiKey::DescribeAcls | ApiKey::DescribeUserScramCredentials => {
+                Outcome::Reply(handler::describe_security::answer(self, &request).await)
             }
-            key if DECIDED.contains(&key) => self.decide(&request).await,
+            key if Decision::KEYS.contains(&key) => self.decide(&request, client).await,
             key if is_leaders(key) && !self.leads() => {
                 Outcome::NotController(milena_metalog::serve(&self.metalog, &self.port, request).await)
             }
@@ -128,14 +184,29 @@ impl ControllerService {
         }
     }
 
-    async fn decide(&self, request: &Request) -> Outcome {
-        let ticket = request.ticket();
+    async fn decide(&self, request: &Request, client: Option<Requester>) -> Outcome {
+        let (ticket, is_direct) = (request.ticket(), client.is_none());
         let decoded = match messages::decode(request) {
             Ok(decoded) => decoded,
             Err(error) => return Outcome::Reply(Reply::Close { reason: error.to_string() }),
         };
-        match self.call(decoded.clone()).await {
-            Ok(answered) => Outcome::Reply(messages::encode(ticket, answered.reply)),
+        // for a forwarded request, the broker has checked its client's connection
+        if is_direct && is_about_tokens(request.key) && !is_authenticated(request) {
+            let message = "Delegation tokens need an authenticated connection.";
+            let error = ApiError::new(ErrorCode::DelegationTokenRequestNotAllowed, message);
+            return Outcome::Reply(messages::encode(ticket, decoded.error_reply(&error)));
+        }
+        match self.call(decoded.clone(), Some(client.unwrap_or_else(|| requester_of(request)))).await {
+            Ok(answered) => {
+                let throttle = u64::try_from(answered.reply.throttle_time_ms()).unwrap_or(0);
+                // a broker throttles its client itself
+                if is_direct && throttle > 0 {
+                    request
+                        .connection
+                        .mute_until(self.runtime.clock.now().after(Duration::from_millis(throttle)));
+                }
+                Outcome::Reply(messages::encode(ticket, answered.reply))
+            }
             Err(not_controller) => {
                 let error = ApiError::new(ErrorCode::NotController, not_controller.to_string());
                 Outcome::NotController(messages::encode(ticket, decoded.error_reply(&error)))
@@ -144,10 +215,29 @@ impl ControllerService {
     }
 
     async fn reply(self: Arc<Self>, request: Request) -> Reply {
-        match request.key {
-            ApiKey::Envelope => handler::envelope::answer(&self, request).await,
-            _ => self.outcome(request).await.reply(),
+        if request.key != ApiKey::Envelope {
+            return self.outcome(request, None).await.reply();
         }
+        match self.admit(&request, None).await {
+            Ok(_) => handler::envelope::answer(&self, request).await,
+            Err(refused) => refused.reply(),
+        }
+    }
+}
+
+fn is_about_tokens(key: ApiKey) -> bool {
+    matches!(
+        key,
+        ApiKey::CreateDelegationToken | ApiKey::RenewDelegationToken | ApiKey::ExpireDelegationToken
+    )
+}
+
+/// Whether the sender has logged in, or has shown a certificate.
+fn is_authenticated(request: &Request) -> bool {
+    match request.connection.security.protocol {
+        SecurityProtocol::Plaintext => false,
+        SecurityProtocol::Ssl => request.connection.identity.principal != Principal::anonymous(),
+        SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl => true,
     }
 }
 
@@ -176,7 +266,7 @@ impl Service for Served {
         let reply: ReplyFuture = Box::pin(self.0.clone().reply(request));
         // decisions are made in the order of the requests, but their replies may wait for commits at the same
         // time
-        let is_decided = DECIDED.contains(&key) || key == ApiKey::Envelope;
+        let is_decided = Decision::KEYS.contains(&key) || key == ApiKey::Envelope;
         let call = if is_decided { Call::pipelined(reply) } else { Call::barrier(reply) };
         Box::pin(std::future::ready(call))
     }

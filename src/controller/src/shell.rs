@@ -175,8 +175,8 @@ impl Shell {
     }
 
     async fn handle_call(&mut self, call: Call) -> Result<(), AppendFailed> {
-        let (request, answer) = match call {
-            Call::Decide { request, answer } => (request, answer),
+        let (request, requester, answer) = match call {
+            Call::Decide { request, requester, answer } => (*request, requester, answer),
             Call::Read(read) => {
                 read(&self.committed);
                 return Ok(());
@@ -191,7 +191,7 @@ impl Shell {
             Request::UpdateFeatures(_) | Request::UnregisterController(_) => self.log.quorum().await,
             _ => None,
         };
-        let input = RequestInput { request, entropy, quorum };
+        let input = RequestInput { request, requester, entropy, quorum };
         active.decide(self.log.as_ref(), input, self.runtime.now(), answer).await?;
         // a reply that depends on nothing uncommitted can be sent at once
         active.release(&self.committed);

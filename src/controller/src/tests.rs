@@ -68,6 +68,7 @@ fn settings() -> Settings {
         initial_levels: milena_metadata::initial_levels(),
         delete_topics: true,
         rules: Arc::new(NoRules),
+        security: Default::default(),
     }
 }
 
@@ -177,7 +178,8 @@ impl World {
 
     fn call(&self, controller: &Controller, request: Request) -> BoxFuture<'static, Answer> {
         let controller = controller.clone();
-        let mut answer: BoxFuture<'static, Answer> = Box::pin(async move { controller.call(request).await });
+        let mut answer: BoxFuture<'static, Answer> =
+            Box::pin(async move { controller.call(request, None).await });
         assert!(poll(answer.as_mut()).is_pending(), "the controller has not run yet");
         self.settle();
         answer
@@ -342,7 +344,8 @@ fn a_heartbeat_that_arrived_before_the_deadline_counts() {
     assert!(world.names().is_empty());
     // the heartbeat is in the queue when the deadline passes
     let call = controller.clone();
-    let mut beat: BoxFuture<'static, Answer> = Box::pin(async move { call.call(heartbeat(epoch)).await });
+    let mut beat: BoxFuture<'static, Answer> =
+        Box::pin(async move { call.call(heartbeat(epoch), None).await });
     assert!(poll(beat.as_mut()).is_pending());
     world.pass(Duration::from_millis(1));
     assert!(
@@ -405,7 +408,8 @@ fn waiting_requests_fail_when_the_log_ends() {
     world.events.send(END).expect("the controller is subscribed");
     world.settle();
     assert_eq!(poll(waits.as_mut()), Poll::Ready(Err(NotController { leader: None })));
-    let mut late: BoxFuture<'static, Answer> = Box::pin(async move { controller.call(create("u", 1)).await });
+    let mut late: BoxFuture<'static, Answer> =
+        Box::pin(async move { controller.call(create("u", 1), None).await });
     assert_eq!(poll(late.as_mut()), Poll::Ready(Err(NotController { leader: None })));
 }
 

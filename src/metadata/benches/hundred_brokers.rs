@@ -81,6 +81,7 @@ impl Controller {
             initial_levels: initial_levels(),
             delete_topics: true,
             rules: Arc::new(Anything),
+            security: Default::default(),
         };
         let core = Metadata::new(settings, Image::new());
         let mut controller = Controller { core, now: Instant(1), incarnations: 0, records: 0, bytes: 0 };
@@ -106,7 +107,8 @@ impl Controller {
             (0..request.entropy_needed()).map(|index| self.incarnations << 32 | index as u64).collect();
         let quorum =
             Some(Quorum { kraft_version: 1, unready: Vec::new(), own: NodeId(1000), others: Vec::new() });
-        let mut outcome = self.core.decide(1, RequestInput { request, entropy, quorum }, self.time());
+        let mut outcome =
+            self.core.decide(1, RequestInput { request, requester: None, entropy, quorum }, self.time());
         self.apply(&outcome.records);
         outcome.replies.pop().expect("each request is answered at once").1
     }

@@ -1,42 +1,47 @@
-//! DescribeAcls, CreateAcls and DeleteAcls. Milena has no authorizer yet, so the answers are those of a Kafka
-//! without one.
+//! DescribeAcls. The caller checks the permission.
 
+use milena_security::acl::AclFilter;
 use milena_types::ErrorCode;
 use milena_wire::Str;
-use milena_wire::messages::create_acls_request::CreateAclsRequest;
-use milena_wire::messages::create_acls_response::{AclCreationResult, CreateAclsResponse};
-use milena_wire::messages::delete_acls_request::DeleteAclsRequest;
-use milena_wire::messages::delete_acls_response::{DeleteAclsFilterResult, DeleteAclsResponse};
-use milena_wire::messages::describe_acls_response::DescribeAclsResponse;
+use milena_wire::messages::describe_acls_request::DescribeAclsRequest;
+use milena_wire::messages::describe_acls_response::{
+    AclDescription, DescribeAclsResource, DescribeAclsResponse,
+};
 
-const CODE: ErrorCode = ErrorCode::SecurityDisabled;
-const MESSAGE: &str = "No Authorizer is configured.";
+use crate::image::Image;
 
-/// The answer to DescribeAcls.
-pub fn describe_acls() -> DescribeAclsResponse {
+/// The answer of a node without an authorizer.
+pub fn acls_disabled() -> DescribeAclsResponse {
     DescribeAclsResponse {
-        error_code: CODE.code(),
+        error_code: ErrorCode::SecurityDisabled.code(),
         error_message: Some(Str::from("No Authorizer is configured on the broker")),
         ..Default::default()
     }
 }
 
-/// The answer to CreateAcls: an error for each creation.
-pub fn create_acls(request: &CreateAclsRequest) -> CreateAclsResponse {
-    let result = AclCreationResult {
-        error_code: CODE.code(),
-        error_message: Some(Str::from(MESSAGE)),
-        ..Default::default()
-    };
-    CreateAclsResponse { results: vec![result; request.creations.len()], ..Default::default() }
-}
-
-/// The answer to DeleteAcls: an error for each filter.
-pub fn delete_acls(request: &DeleteAclsRequest) -> DeleteAclsResponse {
-    let result = DeleteAclsFilterResult {
-        error_code: CODE.code(),
-        error_message: Some(Str::from(MESSAGE)),
-        ..Default::default()
-    };
-    DeleteAclsResponse { filter_results: vec![result; request.filters.len()], ..Default::default() }
+/// The ACLs that the request selects, grouped by their patterns.
+pub fn describe_acls(image: &Image, request: &DescribeAclsRequest) -> DescribeAclsResponse {
+    let found = image.acls().matching(&AclFilter::from_describe(request));
+    let patterns = found.chunk_by(|(_, one), (_, next)| {
+        (one.resource_type, one.pattern_type, &one.name)
+            == (next.resource_type, next.pattern_type, &next.name)
+    });
+    let resources = patterns.map(|group| {
+        let acls = group.iter().map(|(_, acl)| AclDescription {
+            principal: Str::copy_from(&acl.principal),
+            host: Str::copy_from(&acl.host),
+            operation: acl.operation.code(),
+            permission_type: acl.permission.code(),
+            ..Default::default()
+        });
+        let (_, first) = group[0];
+        DescribeAclsResource {
+            resource_type: first.resource_type.code(),
+            resource_name: Str::copy_from(&first.name),
+            pattern_type: first.pattern_type.code(),
+            acls: acls.collect(),
+            ..Default::default()
+        }
+    });
+    DescribeAclsResponse { resources: resources.collect(), ..Default::default() }
 }

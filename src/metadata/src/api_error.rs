@@ -19,6 +19,11 @@ impl ApiError {
         ApiError { code, message: message.into() }
     }
 
+    /// The error code of a response with this result.
+    pub(crate) fn code_of(error: Option<&ApiError>) -> i16 {
+        error.map_or(ErrorCode::None, |error| error.code).code()
+    }
+
     /// The message as a field of a response.
     pub(crate) fn text(&self) -> Option<Str> {
         Some(Str::from(self.message.clone()))

@@ -1,26 +1,17 @@
-//! DescribeClientQuotas (KIP-546): describes the client quotas in the metadata log. Milena neither sets nor
-//! enforces quotas; they exist if Apache Kafka wrote the log.
+//! DescribeClientQuotas (KIP-546): the caller checks the permission.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use milena_security::quota::Entity;
 use milena_types::ErrorCode;
 use milena_wire::Str;
-use milena_wire::messages::client_quota_record::ClientQuotaRecord;
 use milena_wire::messages::describe_client_quotas_request::{ComponentData, DescribeClientQuotasRequest};
 use milena_wire::messages::describe_client_quotas_response::{
     DescribeClientQuotasResponse, EntityData, EntryData, ValueData,
 };
-use milena_wire::metadata_record::MetadataRecord;
 
 use crate::api_error::ApiError;
 use crate::image::Image;
-
-const IP: &str = "ip";
-const USER: &str = "user";
-const CLIENT_ID: &str = "client-id";
-
-/// The target of a quota: names by entity type. `None` stands for the default entity of the type.
-type Entity = BTreeMap<String, Option<String>>;
 
 /// The names that a filter component accepts.
 #[derive(Debug)]
@@ -47,33 +38,26 @@ pub fn describe_client_quotas(
             };
         }
     };
-    let mut entries = BTreeMap::<Entity, Vec<ValueData>>::new();
-    for quota in quotas(image) {
-        let name = |name: &Option<Str>| name.as_ref().map(Str::to_string);
-        let entity: Entity =
-            quota.entity.iter().map(|part| (part.entity_type.to_string(), name(&part.entity_name))).collect();
-        if matches(&filter, request.strict, &entity) {
-            let value = ValueData { key: quota.key, value: quota.value, ..Default::default() };
-            entries.entry(entity).or_default().push(value);
-        }
-    }
-    let entries = entries.into_iter().map(|(entity, values)| EntryData {
-        entity: entity.into_iter().map(part).collect(),
-        values,
+    let found = image.client_quotas().iter().filter(|(entity, _)| matches(&filter, request.strict, entity));
+    let value = |(key, value): (&String, &f64)| ValueData {
+        key: Str::copy_from(key),
+        value: *value,
+        ..Default::default()
+    };
+    let entries = found.map(|(entity, values)| EntryData {
+        entity: entity.parts().into_iter().map(part).collect(),
+        values: values.iter().map(value).collect(),
         ..Default::default()
     });
     DescribeClientQuotasResponse { entries: Some(entries.collect()), ..Default::default() }
 }
 
-fn quotas(image: &Image) -> impl Iterator<Item = ClientQuotaRecord> {
-    image.unserved.records().filter_map(|record| match record {
-        MetadataRecord::ClientQuota(quota) => Some(quota),
-        _ => None,
-    })
-}
-
-fn part((entity_type, name): (String, Option<String>)) -> EntityData {
-    EntityData { entity_type: Str::from(entity_type), entity_name: name.map(Str::from), ..Default::default() }
+fn part((entity_type, name): (&'static str, Option<&str>)) -> EntityData {
+    EntityData {
+        entity_type: Str::from(entity_type),
+        entity_name: name.map(Str::copy_from),
+        ..Default::default()
+    }
 }
 
 /// Parses the filter, by entity type. Invalid filters get Kafka's errors.
@@ -88,7 +72,7 @@ fn filter(components: &[ComponentData]) -> Result<BTreeMap<String, Wanted>, ApiE
         if filter.contains_key(entity_type) {
             return invalid(format!("Entity type {entity_type} cannot appear more than once in the filter."));
         }
-        if ![IP, USER, CLIENT_ID].contains(&entity_type) {
+        if ![Entity::IP, Entity::USER, Entity::CLIENT_ID].contains(&entity_type) {
             let message = format!("Unsupported entity type {entity_type}");
             return Err(ApiError::new(ErrorCode::UnsupportedVersion, message));
         }
@@ -112,7 +96,7 @@ fn filter(components: &[ComponentData]) -> Result<BTreeMap<String, Wanted>, ApiE
         filter.insert(entity_type.to_owned(), wanted);
     }
     let types: BTreeSet<&str> = filter.keys().map(String::as_str).collect();
-    if types.contains(IP) && types.len() > 1 {
+    if types.contains(Entity::IP) && types.len() > 1 {
         return invalid(
             "Invalid entity filter component combination. IP filter component should not be used with user or \
              clientId filter component."
@@ -124,18 +108,21 @@ fn filter(components: &[ComponentData]) -> Result<BTreeMap<String, Wanted>, ApiE
 
 /// Whether `entity` matches. A strict filter must name all of its entity types.
 fn matches(filter: &BTreeMap<String, Wanted>, is_strict: bool, entity: &Entity) -> bool {
-    let is_wanted = |(entity_type, wanted): (&String, &Wanted)| match (wanted, entity.get(entity_type)) {
-        (_, None) => false,
-        (Wanted::Any, Some(_)) => true,
-        (Wanted::Exactly(wanted), Some(name)) => wanted == name,
+    let parts = entity.parts();
+    let is_wanted = |(entity_type, wanted): (&String, &Wanted)| {
+        parts.iter().find(|(kind, _)| kind == entity_type).is_some_and(|(_, name)| match wanted {
+            Wanted::Any => true,
+            Wanted::Exactly(wanted) => wanted.as_deref() == *name,
+        })
     };
-    filter.iter().all(is_wanted) && (!is_strict || filter.len() == entity.len())
+    filter.iter().all(is_wanted) && (!is_strict || filter.len() == parts.len())
 }
 
 #[cfg(test)]
 mod tests {
     use milena_types::Offset;
-    use milena_wire::messages::client_quota_record::EntityData as RecordEntity;
+    use milena_wire::messages::client_quota_record::{ClientQuotaRecord, EntityData as RecordEntity};
+    use milena_wire::metadata_record::MetadataRecord;
 
     use super::*;
 
@@ -198,7 +185,7 @@ mod tests {
         let default = "* request_percentage=3".to_owned();
         assert_eq!(ask(&image, &[], false).map(|all| all.len()), Ok(4));
         assert_eq!(ask(&image, &[], true), Ok(vec![]));
-        assert_eq!(ask(&image, &[("user", 0, Some("ann"))], false), Ok(vec![app.clone(), ann.clone()]));
+        assert_eq!(ask(&image, &[("user", 0, Some("ann"))], false), Ok(vec![ann.clone(), app.clone()]));
         assert_eq!(ask(&image, &[("user", 0, Some("ann"))], true), Ok(vec![ann.clone()]));
         assert_eq!(ask(&image, &[("user", 1, None)], true), Ok(vec![default.clone()]));
         assert_eq!(ask(&image, &[("user", 2, None)], true), Ok(vec![default, ann]));

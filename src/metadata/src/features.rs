@@ -24,6 +24,15 @@ pub(crate) const ELIGIBLE_SINCE: i16 = 23;
 /// The first level of [`METADATA_VERSION`] with metadata transactions (KIP-868).
 pub(crate) const TRANSACTIONS_SINCE: i16 = 13;
 
+/// The first level of [`METADATA_VERSION`] with SCRAM credentials (KIP-900).
+pub(crate) const SCRAM_SINCE: i16 = 11;
+
+/// The first level of [`METADATA_VERSION`] with delegation tokens.
+pub(crate) const TOKENS_SINCE: i16 = 14;
+
+/// The first level of [`METADATA_VERSION`] at which the host of an ACL can be a CIDR range (KIP-1276).
+pub(crate) const CIDR_ACLS_SINCE: i16 = 32;
+
 /// The first level of [`METADATA_VERSION`] with cordoned log directories (KIP-1066).
 pub(crate) const CORDONED_SINCE: i16 = 30;
 

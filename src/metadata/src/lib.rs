@@ -1,8 +1,9 @@
 //! The decisions of the active controller, and the image of the cluster that they change. Pure.
 //!
-//! [`Image`] is *hard* state: brokers, topics, partitions, configurations, features and producer ids. Only
-//! [`Image::apply`] changes it, one metadata record at a time. It makes no decisions and never fails, so all
-//! nodes that apply the same records have the same image. Brokers build theirs from committed records.
+//! [`Image`] is *hard* state: brokers, topics, partitions, configurations, features, producer ids, ACLs,
+//! credentials and quotas. Only [`Image::apply`] changes it, one metadata record at a time. It makes no
+//! decisions and never fails, so all nodes that apply the same records have the same image. Brokers build
+//! theirs from committed records.
 //!
 //! [`Metadata`] is the active controller: an image that may be ahead of the committed records, the brokers'
 //! sessions (*soft* state, lost at a failover), and the decision for each request
@@ -16,15 +17,14 @@
 //! - a new incarnation of a broker never leads in a leader epoch in which an earlier incarnation led;
 //! - I3: each block of producer ids is allocated once.
 //!
-//! This crate must never do I/O, read a clock or draw a random number: time and entropy are parameters.
-//!
-//! Not implemented yet: access control, delegation tokens, and changes of client quotas and SCRAM
-//! credentials. Such records from other nodes are stored unchanged and included in snapshots.
+//! This crate must never do I/O, read a clock or draw a random number: time and entropy are parameters. Its
+//! only side effect is the audit log.
 
 mod acls;
 mod api_error;
 mod api_versions;
 mod apply;
+mod audit;
 mod client_quotas;
 mod config_resources;
 mod decide;
@@ -32,7 +32,11 @@ mod describe_configs;
 mod error_reply;
 mod features;
 mod image;
+mod mutation_quota;
+mod permissions;
 mod placement;
+mod requester;
+mod requests;
 mod scram_credentials;
 mod sessions;
 mod settings;
@@ -40,7 +44,7 @@ mod state;
 #[cfg(test)]
 mod tests;
 
-pub use acls::{create_acls, delete_acls, describe_acls};
+pub use acls::{acls_disabled, describe_acls};
 pub use api_error::ApiError;
 pub use api_versions::{add_features, has_valid_software_names};
 pub use client_quotas::describe_client_quotas;
@@ -55,6 +59,9 @@ pub use image::{
     Broker, BrokerFeature, ConfigResource, Controller, Endpoint, Image, LeaderRecovery, Partition, Topic,
     directory,
 };
+pub use permissions::{check_api, check_config, cluster_operation};
+pub use requester::Requester;
+pub use requests::{Reply, Request};
 pub use scram_credentials::describe_scram_credentials;
-pub use settings::{ConfigRules, Settings, TopicConfigEntry};
-pub use state::{CommittedReply, Metadata, Quorum, Reply, Request, RequestInput, Token};
+pub use settings::{ConfigRules, SecuritySettings, Settings, TokenRules, TopicConfigEntry};
+pub use state::{CommittedReply, Metadata, Quorum, RequestInput, Token};

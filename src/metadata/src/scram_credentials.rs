@@ -1,16 +1,15 @@
-//! DescribeUserScramCredentials (KIP-554): describes the SCRAM credentials in the metadata log. Milena
-//! neither sets nor uses them; they exist if Apache Kafka wrote the log. It must never show more than
+//! DescribeUserScramCredentials (KIP-554): the caller checks the permission. It must never show more than
 //! mechanism and iterations.
 
 use std::collections::BTreeMap;
 
+use milena_security::sasl::ScramCredential;
 use milena_types::ErrorCode;
 use milena_wire::Str;
 use milena_wire::messages::describe_user_scram_credentials_request::DescribeUserScramCredentialsRequest;
 use milena_wire::messages::describe_user_scram_credentials_response::{
     CredentialInfo, DescribeUserScramCredentialsResponse, DescribeUserScramCredentialsResult,
 };
-use milena_wire::metadata_record::MetadataRecord;
 
 use crate::image::Image;
 
@@ -19,36 +18,36 @@ pub fn describe_scram_credentials(
     image: &Image,
     request: &DescribeUserScramCredentialsRequest,
 ) -> DescribeUserScramCredentialsResponse {
-    let mut known = BTreeMap::<String, Vec<CredentialInfo>>::new();
-    for record in image.unserved.records() {
-        if let MetadataRecord::UserScramCredential(user) = record {
-            let info = CredentialInfo {
-                mechanism: user.mechanism,
-                iterations: user.iterations,
-                ..Default::default()
-            };
-            known.entry(user.name.to_string()).or_default().push(info);
-        }
-    }
+    let info = |(_, mechanism, credential): (&str, i8, &ScramCredential)| CredentialInfo {
+        mechanism,
+        iterations: credential.iterations,
+        ..Default::default()
+    };
     let users = request.users.as_deref().unwrap_or_default();
     let results = if users.is_empty() {
-        known.into_iter().map(|(user, infos)| described(Str::from(user), infos)).collect()
+        let all: Vec<_> = image.scram_credentials_from("").collect();
+        let users = all.chunk_by(|one, next| one.0 == next.0);
+        users
+            .map(|own| described(Str::copy_from(own[0].0), own.iter().copied().map(info).collect()))
+            .collect()
     } else {
         let mut times = BTreeMap::new();
         for user in users {
             *times.entry(&user.name).or_insert(0) += 1;
         }
-        let describe = |(name, times): (&Str, i32)| match known.get(name.as_str()) {
-            _ if times > 1 => {
+        let describe = |(name, times): (&Str, i32)| {
+            if times > 1 {
                 let message =
                     "Cannot describe SCRAM credentials for the same user twice in a single request: ";
-                failed(name, ErrorCode::DuplicateResource, message)
+                return failed(name, ErrorCode::DuplicateResource, message);
             }
-            Some(infos) => described(name.detached(), infos.clone()),
-            None => {
+            let own = image.scram_credentials_from(name).take_while(|(user, ..)| *user == name.as_str());
+            let infos: Vec<CredentialInfo> = own.map(info).collect();
+            if infos.is_empty() {
                 let message = "Attempt to describe a user credential that does not exist: ";
-                failed(name, ErrorCode::ResourceNotFound, message)
+                return failed(name, ErrorCode::ResourceNotFound, message);
             }
+            described(name.detached(), infos)
         };
         times.into_iter().map(describe).collect()
     };
@@ -73,6 +72,8 @@ mod tests {
     use milena_types::Offset;
     use milena_wire::messages::describe_user_scram_credentials_request::UserName;
     use milena_wire::messages::user_scram_credential_record::UserScramCredentialRecord;
+
+    use milena_wire::metadata_record::MetadataRecord;
 
     use super::*;
 

@@ -7,6 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_config::{ConfigSource, GroupConfig};
+use milena_security::acl::Authorizer;
+use milena_security::quota::Windows;
+use milena_security::sasl::TokenKey;
+use milena_wire::messages::user_scram_credential_record::UserScramCredentialRecord;
 
 /// The controller's settings.
 #[derive(Clone, Debug)]
@@ -37,6 +41,41 @@ pub struct Settings {
     pub delete_topics: bool,
     /// The rules for configurations.
     pub rules: Arc<dyn ConfigRules>,
+    /// Authorization, tokens and quotas.
+    pub security: SecuritySettings,
+}
+
+/// The controller's settings for security. By default everything is allowed, and tokens are disabled.
+#[derive(Clone, Default)]
+pub struct SecuritySettings {
+    /// `None` without `authorizer.class.name`.
+    pub authorizer: Option<Authorizer>,
+    /// `None` without `delegation.token.secret.key`.
+    pub tokens: Option<TokenRules>,
+    /// `controller.quota.window.num` and `controller.quota.window.size.seconds`.
+    pub quota_windows: Windows,
+    /// The SCRAM credentials that formatting chose for a new cluster (KIP-900).
+    pub initial_credentials: Vec<UserScramCredentialRecord>,
+}
+
+/// Shows no key and no credential.
+impl fmt::Debug for SecuritySettings {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SecuritySettings").field("authorizer", &self.authorizer).finish_non_exhaustive()
+    }
+}
+
+/// The settings for delegation tokens.
+#[derive(Clone)]
+pub struct TokenRules {
+    /// `delegation.token.secret.key`.
+    pub key: TokenKey,
+    /// `delegation.token.max.lifetime.ms`: no renewal extends a token beyond this age.
+    pub max_lifetime: Duration,
+    /// `delegation.token.expiry.time.ms`: how long a token is valid without a renewal.
+    pub expiry_time: Duration,
+    /// `delegation.token.expiry.check.interval.ms`: how often expired tokens are removed.
+    pub check_interval: Duration,
 }
 
 /// Validates configurations of topics and brokers. Pure: the same input gives the same result.

@@ -1,143 +1,28 @@
 //! The active controller: its image, which may be ahead of the committed records, and its soft state. This
-//! file dispatches each request to its decision in `decide/`.
+//! file authorizes and dispatches each request to its decision in `decide/`.
 
 use milena_machine::{Decide, Note, Now, Outcome};
 use milena_probe::{always, expensive, sometimes};
+use milena_security::Identity;
+use milena_security::acl::{self, Access};
+use milena_security::quota::MutationUsage;
 use milena_types::{BrokerEpoch, Instant, NodeId, Offset};
-use milena_wire::messages::allocate_producer_ids_request::AllocateProducerIdsRequest;
-use milena_wire::messages::allocate_producer_ids_response::AllocateProducerIdsResponse;
-use milena_wire::messages::alter_configs_request::AlterConfigsRequest;
-use milena_wire::messages::alter_configs_response::AlterConfigsResponse;
-use milena_wire::messages::alter_partition_reassignments_request::AlterPartitionReassignmentsRequest;
-use milena_wire::messages::alter_partition_reassignments_response::AlterPartitionReassignmentsResponse;
-use milena_wire::messages::alter_partition_request::AlterPartitionRequest;
-use milena_wire::messages::alter_partition_response::AlterPartitionResponse;
-use milena_wire::messages::assign_replicas_to_dirs_request::AssignReplicasToDirsRequest;
-use milena_wire::messages::assign_replicas_to_dirs_response::AssignReplicasToDirsResponse;
-use milena_wire::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
-use milena_wire::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
-use milena_wire::messages::broker_registration_request::BrokerRegistrationRequest;
-use milena_wire::messages::broker_registration_response::BrokerRegistrationResponse;
-use milena_wire::messages::controller_registration_request::ControllerRegistrationRequest;
-use milena_wire::messages::controller_registration_response::ControllerRegistrationResponse;
-use milena_wire::messages::create_partitions_request::CreatePartitionsRequest;
-use milena_wire::messages::create_partitions_response::CreatePartitionsResponse;
-use milena_wire::messages::create_topics_request::CreateTopicsRequest;
-use milena_wire::messages::create_topics_response::CreateTopicsResponse;
-use milena_wire::messages::delete_topics_request::DeleteTopicsRequest;
-use milena_wire::messages::delete_topics_response::DeleteTopicsResponse;
-use milena_wire::messages::elect_leaders_request::ElectLeadersRequest;
-use milena_wire::messages::elect_leaders_response::ElectLeadersResponse;
-use milena_wire::messages::incremental_alter_configs_request::IncrementalAlterConfigsRequest;
-use milena_wire::messages::incremental_alter_configs_response::IncrementalAlterConfigsResponse;
-use milena_wire::messages::list_partition_reassignments_request::ListPartitionReassignmentsRequest;
-use milena_wire::messages::list_partition_reassignments_response::ListPartitionReassignmentsResponse;
-use milena_wire::messages::unregister_broker_request::UnregisterBrokerRequest;
-use milena_wire::messages::unregister_broker_response::UnregisterBrokerResponse;
-use milena_wire::messages::unregister_controller_request::UnregisterControllerRequest;
-use milena_wire::messages::unregister_controller_response::UnregisterControllerResponse;
-use milena_wire::messages::update_features_request::UpdateFeaturesRequest;
-use milena_wire::messages::update_features_response::UpdateFeaturesResponse;
 use milena_wire::metadata_record::MetadataRecord;
 
-use crate::decide::{self, Decision};
+use crate::api_error::ApiError;
+use crate::audit;
+use crate::decide::{self, Decision, TokenIndex, Tokens};
 use crate::features::ELIGIBLE_LEADER_REPLICAS;
 use crate::image::Image;
+use crate::mutation_quota::MutationQuota;
+use crate::permissions::check_api;
+use crate::requester::Requester;
+use crate::requests::{Reply, Request};
 use crate::sessions::Sessions;
 use crate::settings::Settings;
 
 /// Identifies a request until its reply is sent.
 pub type Token = u64;
-
-/// A request to the controller. The shell has already checked authorization.
-#[derive(Clone, PartialEq, Debug)]
-pub enum Request {
-    /// Creates topics.
-    CreateTopics(CreateTopicsRequest),
-    /// Deletes topics.
-    DeleteTopics(DeleteTopicsRequest),
-    /// Changes single configuration keys (IncrementalAlterConfigs).
-    AlterConfigs(IncrementalAlterConfigsRequest),
-    /// Replaces whole configurations (AlterConfigs).
-    ReplaceConfigs(AlterConfigsRequest),
-    /// Registers a broker that has started.
-    RegisterBroker(BrokerRegistrationRequest),
-    /// Registers a controller that has started.
-    RegisterController(ControllerRegistrationRequest),
-    /// The heartbeat of a broker.
-    Heartbeat(BrokerHeartbeatRequest),
-    /// Allocates a block of producer ids for a broker.
-    AllocateProducerIds(AllocateProducerIdsRequest),
-    /// Changes the ISR, at the request of a partition's leader.
-    AlterPartition(AlterPartitionRequest),
-    /// Tells in which of its log directories a broker's replicas are.
-    AssignDirectories(AssignReplicasToDirsRequest),
-    /// Elects leaders.
-    ElectLeaders(ElectLeadersRequest),
-    /// Adds partitions to topics.
-    CreatePartitions(CreatePartitionsRequest),
-    /// Unregisters a broker that will not return.
-    UnregisterBroker(UnregisterBrokerRequest),
-    /// Unregisters a controller that will not return.
-    UnregisterController(UnregisterControllerRequest),
-    /// Changes feature levels.
-    UpdateFeatures(UpdateFeaturesRequest),
-    /// Moves replicas to other brokers, or cancels such moves.
-    AlterReassignments(AlterPartitionReassignmentsRequest),
-    /// Lists the partitions whose replicas are being moved.
-    ListReassignments(ListPartitionReassignmentsRequest),
-}
-
-impl Request {
-    /// How many random numbers the decision needs; see [`RequestInput::entropy`].
-    pub fn entropy_needed(&self) -> usize {
-        match self {
-            // a topic id takes two numbers, and the placement of a topic one
-            Request::CreateTopics(request) => 3 * request.topics.len(),
-            Request::CreatePartitions(request) => request.topics.len(),
-            _ => 0,
-        }
-    }
-}
-
-/// The controller's reply to the request of the same name.
-#[derive(Clone, PartialEq, Debug)]
-pub enum Reply {
-    /// To [`Request::CreateTopics`].
-    CreateTopics(CreateTopicsResponse),
-    /// To [`Request::DeleteTopics`].
-    DeleteTopics(DeleteTopicsResponse),
-    /// To [`Request::AlterConfigs`].
-    AlterConfigs(IncrementalAlterConfigsResponse),
-    /// To [`Request::ReplaceConfigs`].
-    ReplaceConfigs(AlterConfigsResponse),
-    /// To [`Request::RegisterBroker`].
-    RegisterBroker(BrokerRegistrationResponse),
-    /// To [`Request::RegisterController`].
-    RegisterController(ControllerRegistrationResponse),
-    /// To [`Request::Heartbeat`].
-    Heartbeat(BrokerHeartbeatResponse),
-    /// To [`Request::AllocateProducerIds`].
-    AllocateProducerIds(AllocateProducerIdsResponse),
-    /// To [`Request::AlterPartition`].
-    AlterPartition(AlterPartitionResponse),
-    /// To [`Request::AssignDirectories`].
-    AssignDirectories(AssignReplicasToDirsResponse),
-    /// To [`Request::ElectLeaders`].
-    ElectLeaders(ElectLeadersResponse),
-    /// To [`Request::CreatePartitions`].
-    CreatePartitions(CreatePartitionsResponse),
-    /// To [`Request::UnregisterBroker`].
-    UnregisterBroker(UnregisterBrokerResponse),
-    /// To [`Request::UnregisterController`].
-    UnregisterController(UnregisterControllerResponse),
-    /// To [`Request::UpdateFeatures`].
-    UpdateFeatures(UpdateFeaturesResponse),
-    /// To [`Request::AlterReassignments`].
-    AlterReassignments(AlterPartitionReassignmentsResponse),
-    /// To [`Request::ListReassignments`].
-    ListReassignments(ListPartitionReassignmentsResponse),
-}
 
 /// A committed reply.
 #[derive(Clone, PartialEq, Debug)]
@@ -153,7 +38,9 @@ pub struct CommittedReply {
 pub struct RequestInput {
     /// The request.
     pub request: Request,
-    /// At least [`Request::entropy_needed`] random numbers, for topic ids and placement.
+    /// Its sender. `None` for a request of this node itself, which may do anything.
+    pub requester: Option<Requester>,
+    /// At least [`Request::entropy_needed`] random numbers, for ids and placement.
     pub entropy: Vec<u64>,
     /// The metadata quorum, for requests about features and controllers.
     pub quorum: Option<Quorum>,
@@ -174,7 +61,6 @@ pub struct Quorum {
 }
 
 /// The active controller.
-#[derive(Clone, Debug)]
 pub struct Metadata {
     pub(crate) settings: Settings,
     pub(crate) image: Image,
@@ -183,6 +69,10 @@ pub struct Metadata {
     balance_at: Option<Instant>,
     /// The next unclean election for partitions without a leader, where the configuration allows it.
     unclean_at: Option<Instant>,
+    /// The next removal of expired delegation tokens.
+    token_check_at: Option<Instant>,
+    token_index: TokenIndex,
+    mutations: MutationUsage,
 }
 
 type MetadataOutcome = Outcome<MetadataRecord, Token, Reply, Note>;
@@ -193,7 +83,17 @@ impl Metadata {
     pub fn new(settings: Settings, image: Image) -> Metadata {
         always!(settings.default_partitions > 0 && settings.default_replication_factor > 0, "{settings:?}");
         let sessions = Sessions::new(settings.session_timeout);
-        Metadata { settings, image, sessions, balance_at: None, unclean_at: None }
+        let tokens = settings.security.tokens.as_ref();
+        Metadata {
+            token_index: tokens.map(|rules| TokenIndex::of(&image, &rules.key)).unwrap_or_default(),
+            mutations: MutationUsage::new(settings.security.quota_windows),
+            settings,
+            image,
+            sessions,
+            balance_at: None,
+            unclean_at: None,
+            token_check_at: None,
+        }
     }
 
     /// Makes this the active controller at `now`. Returns the first records if the log is new. Every broker
@@ -203,6 +103,7 @@ impl Metadata {
         self.sessions.restart(&self.image, now.monotonic, predecessor);
         self.balance_at = self.settings.balance_interval.map(|interval| now.monotonic.after(interval));
         self.unclean_at = Some(now.monotonic.after(self.settings.unclean_election_interval));
+        self.schedule_token_check(now);
         let records = decide::activate(&self.image, &self.settings);
         Outcome { records, ..Outcome::nothing() }
     }
@@ -230,8 +131,9 @@ impl Metadata {
         // an image inside a metadata transaction may be inconsistent
         expensive!(
             self.image.in_transaction() || self.image.check().is_ok(),
-            "{:?} after {records:?}",
-            self.image.check()
+            "{:?} after {:?}",
+            self.image.check(),
+            Vec::from_iter(records.iter().filter(|it| !matches!(it, MetadataRecord::UserScramCredential(_))))
         );
     }
 
@@ -262,83 +164,82 @@ impl Metadata {
         decision
     }
 
-    /// Schedules an unclean election at once if `decision` may have allowed it.
-    fn elect_if_allowed(&mut self, decision: &Decision, now: Now) {
-        if decide::may_allow_unclean(decision) {
-            self.unclean_at = Some(now.monotonic);
-        }
+    fn schedule_token_check(&mut self, now: Now) {
+        let rules = self.settings.security.tokens.as_ref();
+        self.token_check_at = rules.map(|rules| now.monotonic.after(rules.check_interval));
     }
 
-    fn answer(&mut self, input: RequestInput, now: Now) -> (Decision, Reply) {
-        match input.request {
-            Request::CreateTopics(request) => with_reply(
-                decide::create_topics(&self.image, &self.settings, request, &input.entropy),
-                Reply::CreateTopics,
-            ),
-            Request::DeleteTopics(request) => {
-                with_reply(decide::delete_topics(&self.image, &self.settings, request), Reply::DeleteTopics)
-            }
-            Request::AlterConfigs(request) => {
-                let altered = decide::alter_configs(&self.image, &self.settings, request);
-                self.elect_if_allowed(&altered.0, now);
-                with_reply(altered, Reply::AlterConfigs)
-            }
-            Request::ReplaceConfigs(request) => {
-                let replaced = decide::replace_configs(&self.image, &self.settings, request);
-                self.elect_if_allowed(&replaced.0, now);
-                with_reply(replaced, Reply::ReplaceConfigs)
-            }
-            Request::RegisterBroker(request) => with_reply(
-                decide::register_broker(&self.image, &self.settings, &mut self.sessions, request, now),
-                Reply::RegisterBroker,
-            ),
-            Request::RegisterController(request) => {
-                with_reply(decide::register_controller(&self.image, &request), Reply::RegisterController)
-            }
-            Request::Heartbeat(request) => with_reply(
-                decide::heartbeat(&self.image, &self.settings, &mut self.sessions, request, now),
-                Reply::Heartbeat,
-            ),
-            Request::AllocateProducerIds(request) => {
-                with_reply(decide::allocate_producer_ids(&self.image, request), Reply::AllocateProducerIds)
-            }
-            Request::AlterPartition(request) => with_reply(
-                decide::alter_partition(&self.image, &self.settings, &request),
-                Reply::AlterPartition,
-            ),
-            Request::AssignDirectories(request) => with_reply(
-                decide::assign_directories(&self.image, &self.settings, &request),
-                Reply::AssignDirectories,
-            ),
-            Request::ElectLeaders(request) => {
-                with_reply(decide::elect_leaders(&self.image, &request), Reply::ElectLeaders)
-            }
-            Request::CreatePartitions(request) => with_reply(
-                decide::create_partitions(&self.image, &request, &input.entropy),
-                Reply::CreatePartitions,
-            ),
-            Request::UnregisterBroker(request) => with_reply(
-                decide::unregister_broker(&self.image, &self.settings, &request),
-                Reply::UnregisterBroker,
-            ),
-            Request::UnregisterController(request) => with_reply(
-                decide::unregister_controller(&self.image, &request, input.quorum.as_ref()),
-                Reply::UnregisterController,
-            ),
-            Request::UpdateFeatures(request) => with_reply(
-                decide::update_features(&self.image, &self.settings, &request, input.quorum.as_ref()),
-                Reply::UpdateFeatures,
-            ),
-            Request::AlterReassignments(request) => with_reply(
-                decide::alter_reassignments(&self.image, &self.settings, &request),
-                Reply::AlterReassignments,
-            ),
-            Request::ListReassignments(request) => {
-                let response = decide::list_reassignments(&self.image, &request);
-                (Decision::nothing(), Reply::ListReassignments(response))
-            }
+    /// Removes expired tokens, if that is due. A check that reached its limit stays due.
+    fn check_tokens(&mut self, now: Now) -> Decision {
+        if self.token_check_at.is_none_or(|at| now.monotonic < at) {
+            return Decision::nothing();
         }
+        let decision = decide::remove_expired_tokens(&self.image, now.wall);
+        if decision.records.len() < decide::REMOVALS_MAX {
+            self.schedule_token_check(now);
+        }
+        decision
     }
+
+    fn answer(&mut self, input: RequestInput, access: &Access, now: Now) -> (Decision, Reply) {
+        let RequestInput { request, requester, entropy, quorum } = input;
+        let Metadata { image, settings, sessions, mutations, token_index, .. } = self;
+        let (image, settings, quorum, index) = (&*image, &*settings, quorum.as_ref(), &*token_index);
+        let quota =
+            &mut MutationQuota::new(mutations, image, (request.key(), requester.as_ref()), now.monotonic);
+        let tokens = || {
+            let identity = requester.as_ref().map_or_else(Identity::anonymous, |it| it.identity.clone());
+            Tokens { image, rules: settings.security.tokens.as_ref(), index, identity, now: now.wall }
+        };
+        let is_config = matches!(request, Request::AlterConfigs(_) | Request::ReplaceConfigs(_));
+        macro_rules! dispatch {
+            ($($name:ident($body:ident) => $decided:expr,)* ; $($fallible:ident($part:ident) => $tried:expr,)*) => {
+                match request {
+                    $(Request::$name($body) => with_reply($decided, Reply::$name),)*
+                    $(Request::$fallible(ref $part) => match $tried {
+                        Ok(decided) => with_reply(decided, Reply::$fallible),
+                        Err(error) => rejected(&request, &error),
+                    },)*
+                }
+            };
+        }
+        let (decision, reply) = dispatch! {
+            CreateTopics(it) => decide::create_topics(image, settings, (access, quota), it, &entropy),
+            DeleteTopics(it) => decide::delete_topics(image, settings, (access, quota), it),
+            CreatePartitions(it) => decide::create_partitions(image, (access, quota), &it, &entropy),
+            AlterConfigs(it) => decide::alter_configs(image, settings, access, it),
+            ReplaceConfigs(it) => decide::replace_configs(image, settings, access, it),
+            RegisterBroker(it) => decide::register_broker(image, settings, sessions, it, now),
+            RegisterController(it) => decide::register_controller(image, &it),
+            Heartbeat(it) => decide::heartbeat(image, settings, sessions, it, now),
+            AllocateProducerIds(it) => decide::allocate_producer_ids(image, it),
+            AlterPartition(it) => decide::alter_partition(image, settings, &it),
+            AssignDirectories(it) => decide::assign_directories(image, settings, &it),
+            ElectLeaders(it) => decide::elect_leaders(image, &it),
+            UnregisterBroker(it) => decide::unregister_broker(image, settings, &it),
+            UnregisterController(it) => decide::unregister_controller(image, &it, quorum),
+            UpdateFeatures(it) => decide::update_features(image, settings, &it, quorum),
+            AlterReassignments(it) => decide::alter_reassignments(image, settings, &it),
+            ListReassignments(it) => (Decision::nothing(), decide::list_reassignments(image, &it)),
+            CreateToken(it) => tokens().create(access, &it, &entropy),
+            RenewToken(it) => tokens().renew(&it),
+            ExpireToken(it) => tokens().expire(&it),
+            // these can reject a request as a whole
+            ;
+            CreateAcls(it) => decide::create_acls(image, settings, it, &entropy),
+            DeleteAcls(it) => decide::delete_acls(image, settings, it),
+            AlterClientQuotas(it) => decide::alter_client_quotas(image, it),
+            AlterScramCredentials(it) => decide::alter_scram_credentials(image, it),
+        };
+        if is_config && decide::may_allow_unclean(&decision) {
+            self.unclean_at = Some(now.monotonic);
+        }
+        (decision, reply)
+    }
+}
+
+fn rejected(request: &Request, error: &ApiError) -> (Decision, Reply) {
+    (Decision::nothing(), request.error_reply(error))
 }
 
 /// Wraps the response of a decision into a [`Reply`].
@@ -354,12 +255,28 @@ impl Decide for Metadata {
     type Job = Note;
 
     fn decide(&mut self, token: Token, input: RequestInput, now: Now) -> MetadataOutcome {
-        let (decision, reply) = self.answer(input, now);
+        let (key, authorizer) = (input.request.key(), self.settings.security.authorizer.as_ref());
+        // without an authorizer and without authentication, there is nothing to check or to audit
+        let requester = input.requester.as_ref();
+        let known = requester.filter(|it| authorizer.is_some() || it.identity != Identity::anonymous());
+        let caller = known.map(|requester| requester.caller(key));
+        // these ACLs may be uncommitted, but the reply waits for their commit
+        let access = authorizer.zip(caller.clone()).map_or(Access::OPEN, |(authorizer, caller)| {
+            Access::new(authorizer, self.image.acls(), caller, now.monotonic)
+        });
+        let (decision, reply) = match check_api(&access, key) {
+            Ok(()) => self.answer(input, &access, now),
+            Err(error) => rejected(&input.request, &error),
+        };
+        if let Some(caller) = caller {
+            for change in decision.records.iter().filter_map(|record| audit::change(&self.image, record)) {
+                acl::audit(&caller, acl::Outcome::Changed, format_args!("{change}"));
+            }
+        }
         Outcome { records: decision.records, replies: vec![(token, reply)], jobs: decision.notes }
     }
 
-    /// Fences the brokers whose sessions are over. If there are none, runs the periodic elections that are
-    /// due.
+    /// Fences the brokers whose sessions are over. If there are none, runs the periodic work that is due.
     fn expire(&mut self, now: Now) -> MetadataOutcome {
         let mut expired = self.sessions.expired(&self.image, now.monotonic);
         if self.image.feature(ELIGIBLE_LEADER_REPLICAS) == 0 {
@@ -373,13 +290,20 @@ impl Decide for Metadata {
         sometimes!("a broker was fenced as soon as its process ended", expired.iter().any(has_ended));
         let decision = match expired[..] {
             [_, ..] => decide::fence_expired(&self.image, &self.settings, &expired),
-            [] => self.elect(now.monotonic),
+            [] => {
+                let mut decision = self.elect(now.monotonic);
+                decision.join(self.check_tokens(now));
+                decision
+            }
         };
         Outcome { records: decision.records, replies: Vec::new(), jobs: decision.notes }
     }
 
     fn apply(&mut self, record: &MetadataRecord, offset: Offset) {
         self.image.apply(record, offset);
+        if let Some(rules) = &self.settings.security.tokens {
+            self.token_index.apply(&rules.key, record);
+        }
     }
 
     fn next_deadline(&self) -> Option<Instant> {
@@ -388,6 +312,7 @@ impl Decide for Metadata {
             .into_iter()
             .chain(self.balance_at)
             .chain(self.unclean_at)
+            .chain(self.token_check_at)
             .min()
     }
 }

@@ -22,10 +22,11 @@ use milena_wire::messages::delete_topics_request::{DeleteTopicState, DeleteTopic
 use milena_wire::metadata_record::MetadataRecord;
 
 use crate::{
-    ConfigRules, Image, LeaderRecovery, Metadata, Partition, Quorum, Reply, Request, RequestInput,
+    ConfigRules, Image, LeaderRecovery, Metadata, Partition, Quorum, Reply, Request, RequestInput, Requester,
     SYNCS_BEFORE_ACK, Settings, TopicConfigEntry, supported_features,
 };
 
+mod authorization;
 mod brokers;
 mod configs;
 mod controllers;
@@ -34,6 +35,7 @@ mod isr;
 mod random;
 mod reassignments;
 mod replace_configs;
+mod security;
 mod simultaneous_crash;
 mod topics;
 
@@ -101,6 +103,7 @@ fn settings() -> Settings {
         initial_levels: crate::initial_levels(),
         delete_topics: true,
         rules: Arc::new(Rules),
+        security: Default::default(),
     }
 }
 
@@ -118,6 +121,8 @@ struct World {
     unready: Vec<NodeId>,
     /// The number of registrations, which makes incarnation ids unique.
     incarnations: u64,
+    /// The sender of the next requests.
+    requester: Option<Requester>,
 }
 
 fn directory_of(broker: i32) -> Uuid {
@@ -126,8 +131,12 @@ fn directory_of(broker: i32) -> Uuid {
 
 impl World {
     fn new() -> World {
+        World::with(settings())
+    }
+
+    fn with(settings: Settings) -> World {
         let mut world = World {
-            controller: Metadata::new(settings(), Image::new()),
+            controller: Metadata::new(settings, Image::new()),
             log: Vec::new(),
             replayed: Image::new(),
             now: Instant(1),
@@ -137,6 +146,7 @@ impl World {
             kraft_version: 1,
             unready: Vec::new(),
             incarnations: 0,
+            requester: None,
         };
         let outcome = world.controller.activate(world.time(), None);
         world.commit(outcome.records);
@@ -144,7 +154,13 @@ impl World {
     }
 
     fn time(&self) -> Now {
-        Now { monotonic: self.now, wall: Timestamp(0) }
+        Now { monotonic: self.now, wall: Timestamp((self.now.0 / 1_000_000) as i64) }
+    }
+
+    /// Another controller becomes active.
+    fn fail_over(&mut self) {
+        self.controller = Metadata::new(self.controller.settings.clone(), self.replayed.clone());
+        assert_eq!(self.controller.activate(self.time(), None).records, []);
     }
 
     /// Applies records like the shell, and replays them after a round trip through their encoding.
@@ -172,6 +188,7 @@ impl World {
             5,
             RequestInput {
                 request,
+                requester: self.requester.clone(),
                 entropy,
                 quorum: Some(Quorum {
                     kraft_version: self.kraft_version,

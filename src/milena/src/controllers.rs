@@ -5,20 +5,30 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_broker::{ControllerPort, NoController};
-use milena_config::{Listener, ServerConfig};
+use milena_config::{Listener, SecurityConfig, ServerConfig};
 use milena_controller::{Channel, ChannelConfig, Controller, ControllerService, Registration, ServiceConfig};
 use milena_log::meta_properties::MetaProperties;
-use milena_metadata::{CommittedReply, Request};
+use milena_metadata::{CommittedReply, Request, Requester, SecuritySettings, TokenRules};
 use milena_metalog::MetaLog;
 use milena_metalog::names::BOOTSTRAP_RECORDS;
-use milena_rpc::Reply;
-use milena_runtime::{BoxFuture, Disk, Runtime};
+use milena_rpc::{ClientSecurity, Reply};
+use milena_runtime::{BoxFuture, Disk, Runtime, SecurityProtocol};
+use milena_security::acl::Authorizer;
+use milena_security::sasl::TokenKey;
 use milena_types::Uuid;
+use milena_wire::messages::user_scram_credential_record::UserScramCredentialRecord;
 use milena_wire::metadata_record::MetadataRecord;
 
 use crate::node::StartError;
 use crate::quorum::{Member, controller_listener};
 use crate::rules::TopicRules;
+
+/// What formatting chose for a new cluster.
+#[derive(Default)]
+pub(crate) struct Bootstrap {
+    levels: Vec<(String, i16)>,
+    credentials: Vec<UserScramCredentialRecord>,
+}
 
 /// Starts this node's controller, and the service that answers its requests.
 pub(crate) fn start(
@@ -26,8 +36,9 @@ pub(crate) fn start(
     member: &Member,
     config: &ServerConfig,
     properties: &MetaProperties,
-    initial_levels: Vec<(String, i16)>,
+    bootstrap: Bootstrap,
 ) -> Arc<ControllerService> {
+    let authorizer = Authorizer::from_config(&config.security);
     let settings = milena_metadata::Settings {
         cluster_id: properties.cluster_id.clone(),
         session_timeout: config.broker_session_timeout,
@@ -37,41 +48,64 @@ pub(crate) fn start(
         unclean_leader_election: config.topic_defaults.unclean_leader_election,
         unclean_election_interval: config.unclean_election_interval,
         balance_interval: config.leader_balance_interval,
-        initial_levels,
+        initial_levels: bootstrap.levels,
         delete_topics: config.delete_topics,
         rules: Arc::new(TopicRules::new(config)),
+        security: SecuritySettings {
+            authorizer: authorizer.clone(),
+            tokens: token_rules(&config.security),
+            quota_windows: config.security.controller_quota_window.into(),
+            initial_credentials: bootstrap.credentials,
+        },
     };
     let controller = Controller::start(runtime, config.node_id, member.metalog.clone(), settings);
     let own = ServiceConfig {
         cluster_id: properties.cluster_id.clone(),
         node_id: config.node_id,
         settings: config.settings.clone(),
+        authorizer,
     };
-    ControllerService::new(own, controller, member.metalog.clone(), member.port.clone())
+    ControllerService::new(runtime, own, controller, member.metalog.clone(), member.port.clone())
 }
 
-/// The initial feature levels of a new cluster, as stored by formatting with Milena or Kafka. They are used
-/// only while the metadata log on `disk` is empty.
-pub(crate) async fn initial_levels(disk: &Arc<dyn Disk>) -> Result<Vec<(String, i16)>, StartError> {
-    if milena_metalog::holds_records(disk).await? {
-        return Ok(milena_metadata::initial_levels());
-    }
-    let mut levels = Vec::new();
-    for record in milena_metalog::bootstrap_records(disk).await? {
-        match record {
-            MetadataRecord::FeatureLevel(level) => levels.push((level.name.to_string(), level.feature_level)),
-            other => tracing::warn!(
-                record = other.name(),
-                "an initial record from formatting is not supported and was ignored"
-            ),
+fn token_rules(config: &SecurityConfig) -> Option<TokenRules> {
+    let tokens = &config.tokens;
+    Some(TokenRules {
+        key: TokenKey::new(tokens.secret_key.as_ref()?.expose()),
+        max_lifetime: tokens.max_lifetime,
+        expiry_time: tokens.expiry_time,
+        check_interval: tokens.expiry_check_interval,
+    })
+}
+
+/// The initial feature levels and SCRAM credentials of a new cluster, as stored on `disk` by formatting with
+/// Milena or Kafka. They are used only while the metadata log has no content.
+pub(crate) async fn bootstrap(disk: &Arc<dyn Disk>, config: &ServerConfig) -> Result<Bootstrap, StartError> {
+    let mut chosen = Bootstrap::default();
+    // the log may contain only an election, and without its first users a secured cluster is locked
+    let security = &config.security;
+    let is_secured = security.authorizer.is_some()
+        || security.listeners.values().any(|it| it.protocol() != SecurityProtocol::Plaintext);
+    if is_secured || !milena_metalog::holds_records(disk).await? {
+        for record in milena_metalog::bootstrap_records(disk).await? {
+            match record {
+                MetadataRecord::FeatureLevel(level) => {
+                    chosen.levels.push((level.name.to_string(), level.feature_level))
+                }
+                MetadataRecord::UserScramCredential(user) => chosen.credentials.push(user),
+                other => tracing::warn!(
+                    record = other.name(),
+                    "an initial record from formatting is not supported and was ignored"
+                ),
+            }
         }
     }
-    if levels.is_empty() {
-        return Ok(milena_metadata::initial_levels());
+    if chosen.levels.is_empty() {
+        chosen.levels = milena_metadata::initial_levels();
     }
     let unknown = |reason| StartError::NotYet(format!("`{}/{BOOTSTRAP_RECORDS}`: {reason}", disk.path()));
-    milena_metadata::check_initial_levels(&levels).map_err(unknown)?;
-    Ok(levels)
+    milena_metadata::check_initial_levels(&chosen.levels).map_err(unknown)?;
+    Ok(chosen)
 }
 
 /// The channel to the active controller, for a node with other controllers; `own` is the controller in this
@@ -81,6 +115,7 @@ pub(crate) fn channel(
     config: &ServerConfig,
     metalog: &MetaLog,
     own: Option<Arc<ControllerService>>,
+    security: ClientSecurity,
 ) -> Channel {
     let channel = ChannelConfig {
         listener: controller_listener(config),
@@ -89,6 +124,7 @@ pub(crate) fn channel(
         request_timeout: config.request_timeout,
         // must be short, so that a heartbeat can be sent again over a new connection in time
         liveness_timeout: config.broker_session_timeout / 4,
+        security,
     };
     Channel::new(runtime, channel, metalog.clone(), own)
 }
@@ -145,7 +181,18 @@ impl OwnController {
 impl ControllerPort for OwnController {
     fn send(&self, request: Request) -> BoxFuture<'static, Result<CommittedReply, NoController>> {
         let (own, runtime, patience) = (self.own.clone(), self.runtime.clone(), self.patience);
-        Box::pin(async move { OwnController::in_time(runtime, patience, own.call(request)).await })
+        Box::pin(async move { OwnController::in_time(runtime, patience, own.call(request, None)).await })
+    }
+
+    fn send_for(
+        &self,
+        request: Request,
+        requester: Requester,
+    ) -> BoxFuture<'static, Result<CommittedReply, NoController>> {
+        let (own, runtime, patience) = (self.own.clone(), self.runtime.clone(), self.patience);
+        Box::pin(async move {
+            OwnController::in_time(runtime, patience, own.call(request, Some(requester))).await
+        })
     }
 
     fn pass_on(&self, request: milena_rpc::Request) -> BoxFuture<'static, Result<Reply, NoController>> {
@@ -176,7 +223,18 @@ impl ControllerPort for AnyController {
             Request::Heartbeat(_) => self.heartbeat_patience,
             _ => self.patience,
         };
-        Box::pin(async move { channel.send(request, patience).await.map_err(|_| NoController) })
+        Box::pin(async move { channel.send(request, None, patience).await.map_err(|_| NoController) })
+    }
+
+    fn send_for(
+        &self,
+        request: Request,
+        requester: Requester,
+    ) -> BoxFuture<'static, Result<CommittedReply, NoController>> {
+        let (channel, patience) = (self.channel.clone(), self.patience);
+        Box::pin(
+            async move { channel.send(request, Some(requester), patience).await.map_err(|_| NoController) },
+        )
     }
 
     fn until_lost(&self) -> BoxFuture<'static, ()> {

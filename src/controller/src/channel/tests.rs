@@ -7,6 +7,7 @@ use std::ops::RangeInclusive;
 use milena_metalog::Stopped;
 use milena_rpc::{Call, Limits, Server, Service};
 use milena_runtime::BoxFuture;
+use milena_security::{Identity, Principal};
 use milena_types::{LeaderEpoch, NodeId};
 use milena_wire::messages::api_versions_response::{ApiVersion, ApiVersionsResponse};
 use milena_wire::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
@@ -20,6 +21,7 @@ use milena_wire::{ApiKey, frame};
 
 use super::*;
 use crate::Answer;
+use crate::principal_data::decode_identity;
 
 #[allow(
     dead_code,
@@ -121,6 +123,9 @@ impl FaultyController {
                 let envelope: EnvelopeRequest = request.decode().expect("the channel encoded it");
                 let mut data = envelope.request_data;
                 let header = frame::decode_request_header(&mut data).expect("the channel encoded it");
+                assert_eq!(envelope.request_principal.as_ref().and_then(decode_identity), Some(ann()));
+                assert_eq!(envelope.client_host_address[..], [10, 0, 0, 1]);
+                assert_eq!((header.client_id.as_deref(), header.api_version), (Some("app"), 2));
                 let inner = Received {
                     key: ApiKey::CreatePartitions,
                     version: header.api_version,
@@ -169,7 +174,14 @@ fn send(behaviour: Behaviour, request: Request) -> (Result<CommittedReply, Unrea
         let _server: Server = milena_rpc::serve(&there, "CONTROLLER", listener, service, Limits::default());
         let channel = Channel::with(&here, config(), Arc::new(Leader(Some(CONTROLLER), false)), None);
         let start = here.now().monotonic;
-        let result = channel.send(request, PATIENCE).await;
+        let client = Requester {
+            identity: ann(),
+            address: [10, 0, 0, 1].into(),
+            client_id: "app".to_owned(),
+            version: 2,
+        };
+        let client = is_forwarded(request.key()).then_some(client);
+        let result = channel.send(request, client, PATIENCE).await;
         (result, here.now().monotonic.since(start))
     })
 }
@@ -181,7 +193,12 @@ fn config() -> ChannelConfig {
         connect_timeout: Duration::from_secs(10),
         request_timeout: Duration::from_secs(30),
         liveness_timeout: LIFE,
+        security: ClientSecurity::default(),
     }
+}
+
+fn ann() -> Identity {
+    Identity::of(Principal::user("ann"))
 }
 
 fn heartbeat() -> Request {
@@ -214,7 +231,7 @@ fn the_high_watermark_is_requested_until_a_leader_knows_it() {
 struct Hung;
 
 impl LocalController for Hung {
-    fn decide(&self, _: Request) -> BoxFuture<'_, Answer> {
+    fn decide(&self, _: Request, _: Option<Requester>) -> BoxFuture<'_, Answer> {
         Box::pin(pending())
     }
 
@@ -229,6 +246,6 @@ fn the_local_controller_has_the_same_deadline() {
     let runtime = world.runtime();
     let channel =
         Channel::with(&runtime, config(), Arc::new(Leader(Some(NodeId(1)), true)), Some(Arc::new(Hung)));
-    let answered = world.block_on(runtime.timeout(2 * PATIENCE, channel.send(heartbeat(), PATIENCE)));
+    let answered = world.block_on(runtime.timeout(2 * PATIENCE, channel.send(heartbeat(), None, PATIENCE)));
     assert_eq!(answered.expect("the channel gives up"), Err(Unreachable::Late));
 }

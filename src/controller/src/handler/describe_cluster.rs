@@ -2,6 +2,7 @@
 
 use milena_metadata::Image;
 use milena_rpc::{Reply, Request};
+use milena_security::acl::{Access, CLUSTER_NAME, ResourceType};
 use milena_types::{ErrorCode, NodeId};
 use milena_wire::Str;
 use milena_wire::messages::describe_cluster_request::DescribeClusterRequest;
@@ -13,12 +14,14 @@ use crate::service::ControllerService;
 const CONTROLLERS: i8 = 2;
 /// The first version with an endpoint type.
 const TYPE_SINCE: i16 = 1;
-/// All operations on a cluster, as bits with the numbers of Kafka's AclOperation. Without an authorizer, all
-/// are allowed.
-const CLUSTER_OPERATIONS: i32 = 1 << 5 | 1 << 7 | 1 << 8 | 1 << 9 | 1 << 10 | 1 << 11 | 1 << 12;
 
 /// Answers DescribeCluster. `active` is the active controller, if known.
-pub(crate) async fn answer(service: &ControllerService, active: Option<NodeId>, request: &Request) -> Reply {
+pub(crate) async fn answer(
+    service: &ControllerService,
+    access: &Access,
+    active: Option<NodeId>,
+    request: &Request,
+) -> Reply {
     let body: DescribeClusterRequest = match request.decode() {
         Ok(body) => body,
         Err(error) => return Reply::Close { reason: error.to_string() },
@@ -35,13 +38,15 @@ pub(crate) async fn answer(service: &ControllerService, active: Option<NodeId>, 
     }
     let listener = request.connection.listener.clone();
     let brokers = service.controller.read_summary(move |image| controllers(image, &listener)).await;
-    let operations = body.include_cluster_authorized_operations;
+    let operations = body
+        .include_cluster_authorized_operations
+        .then(|| access.authorized_operations(ResourceType::Cluster, CLUSTER_NAME));
     let response = DescribeClusterResponse {
         endpoint_type: CONTROLLERS,
         cluster_id: Str::copy_from(&service.config.cluster_id),
         controller_id: active.unwrap_or(NodeId::NONE).get(),
         brokers,
-        cluster_authorized_operations: if operations { CLUSTER_OPERATIONS } else { i32::MIN },
+        cluster_authorized_operations: operations.unwrap_or(i32::MIN),
         ..Default::default()
     };
     Reply::of(request, &response)

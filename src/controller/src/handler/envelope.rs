@@ -1,8 +1,10 @@
 //! Envelope: a client's request that a broker forwards (KIP-590). The inner request is answered like a direct
-//! one, and its response is returned in an Envelope as well. If this node is not the active controller, the
-//! Envelope itself has the error, so that the broker looks for the active one.
+//! one of the client that the Envelope names, and its response is returned in an Envelope as well. If this
+//! node is not the active controller, the Envelope itself has the error, so that the broker looks for the
+//! active one.
 
 use bytes::{Bytes, BytesMut};
+use milena_metadata::Requester;
 use milena_rpc::{Reply, Request, Response, ResponsePiece};
 use milena_types::ErrorCode;
 use milena_wire::frame::{self, LENGTH_BYTES};
@@ -10,20 +12,22 @@ use milena_wire::messages::envelope_request::EnvelopeRequest;
 use milena_wire::messages::envelope_response::EnvelopeResponse;
 use milena_wire::{ApiKey, DecodeError};
 
+use crate::authorization::requester_of;
 use crate::messages::is_forwarded;
+use crate::principal_data::{decode_address, decode_identity};
 use crate::service::{ControllerService, Outcome, is_leaders};
 
-/// Answers an Envelope.
+/// Answers an Envelope, whose sender was authorized.
 pub(crate) async fn answer(service: &ControllerService, request: Request) -> Reply {
     let envelope: EnvelopeRequest = match request.decode() {
         Ok(envelope) => envelope,
         Err(error) => return Reply::Close { reason: error.to_string() },
     };
-    let inner = match open(&request, envelope.request_data) {
-        Ok(inner) => inner,
+    let (inner, client) = match open(&request, envelope) {
+        Ok(opened) => opened,
         Err(error) => return Reply::of(&request, &error_response(error)),
     };
-    let response = match service.outcome(inner).await {
+    let response = match service.outcome(inner, Some(client)).await {
         Outcome::NotController(_) => error_response(ErrorCode::NotController),
         Outcome::Reply(Reply::Send(reply)) => match without_length(reply) {
             Some(data) => EnvelopeResponse { response_data: Some(data), ..Default::default() },
@@ -39,8 +43,12 @@ fn error_response(error: ErrorCode) -> EnvelopeResponse {
     EnvelopeResponse { error_code: error.code(), ..Default::default() }
 }
 
-/// Decodes the inner request, if its API may be forwarded.
-fn open(outer: &Request, mut data: Bytes) -> Result<Request, ErrorCode> {
+/// Decodes the inner request and its sender, if its API may be forwarded.
+fn open(outer: &Request, envelope: EnvelopeRequest) -> Result<(Request, Requester), ErrorCode> {
+    let identity = envelope.request_principal.as_ref().and_then(decode_identity);
+    let identity = identity.ok_or(ErrorCode::PrincipalDeserializationFailure)?;
+    let address = decode_address(&envelope.client_host_address).ok_or(ErrorCode::InvalidRequest)?;
+    let mut data = envelope.request_data;
     let invalid = |_: DecodeError| ErrorCode::InvalidRequest;
     let header = frame::decode_request_header(&mut data).map_err(invalid)?;
     let key = ApiKey::from_wire(header.api_key).ok_or(ErrorCode::InvalidRequest)?;
@@ -51,14 +59,16 @@ fn open(outer: &Request, mut data: Bytes) -> Result<Request, ErrorCode> {
     if !versions.contains(&header.api_version) {
         return Err(ErrorCode::UnsupportedVersion);
     }
-    Ok(Request {
+    let inner = Request {
         key,
         version: header.api_version,
         correlation_id: header.correlation_id,
         client_id: header.client_id,
         body: data,
         connection: outer.connection.clone(),
-    })
+    };
+    let client = Requester { identity, address, ..requester_of(&inner) };
+    Ok((inner, client))
 }
 
 /// Header and body of a response in one buffer. `None` if a part of it is in a file.

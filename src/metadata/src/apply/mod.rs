@@ -43,7 +43,7 @@ impl Image {
             MetadataRecord::AbortTransaction(_) => self.abort_transaction(),
             MetadataRecord::NoOp(_) => {}
             other => {
-                let is_stored = self.unserved.apply(other);
+                let is_stored = self.security.apply(other);
                 always!(is_stored, "C11: {} would be lost", other.name());
             }
         }

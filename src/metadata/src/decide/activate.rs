@@ -11,8 +11,9 @@ use milena_wire::metadata_record::MetadataRecord;
 use crate::image::{Image, MIN_INSYNC_REPLICAS, cluster_config};
 use crate::settings::Settings;
 
-/// The records that Kafka's first controller writes: the feature levels, and the default
-/// `min.insync.replicas` that eligible leader replicas depend on, in one metadata transaction (KIP-868).
+/// The records that Kafka's first controller writes: the feature levels, the first SCRAM credentials, and the
+/// default `min.insync.replicas` that eligible leader replicas depend on, in one metadata transaction
+/// (KIP-868).
 pub(crate) fn activate(image: &Image, settings: &Settings) -> Vec<MetadataRecord> {
     let mut records = Vec::new();
     if image.in_transaction() {
@@ -32,6 +33,8 @@ pub(crate) fn activate(image: &Image, settings: &Settings) -> Vec<MetadataRecord
         let record = FeatureLevelRecord { name, feature_level, ..Default::default() };
         records.push(MetadataRecord::FeatureLevel(record));
     }
+    let credentials = settings.security.initial_credentials.iter().cloned();
+    records.extend(credentials.map(MetadataRecord::UserScramCredential));
     records.push(cluster_config(MIN_INSYNC_REPLICAS, settings.min_insync_replicas.to_string()));
     records.push(MetadataRecord::EndTransaction(EndTransactionRecord::default()));
     records

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use milena_probe::sometimes;
+use milena_security::acl::{self, Access};
 use milena_types::ErrorCode;
 use milena_wire::Str;
 use milena_wire::messages::clear_elr_record::ClearElrRecord;
@@ -17,14 +18,13 @@ use milena_wire::messages::incremental_alter_configs_response::{
 use milena_wire::messages::partition_change_record::PartitionChangeRecord;
 use milena_wire::metadata_record::MetadataRecord;
 
-use super::{Decision, check_topic_name};
+use super::{Decision, RECORDS_MAX, check_topic_name};
 use crate::api_error::ApiError;
 use crate::features::ELIGIBLE_LEADER_REPLICAS;
 use crate::image::{ConfigResource, Image, MIN_INSYNC_REPLICAS, Partition, Topic, ids};
+use crate::permissions::check_config;
 use crate::settings::Settings;
 
-/// A request that needs more records is rejected as a whole, as in Kafka.
-const RECORDS_MAX: usize = 10_000;
 /// The maximum length of a value, as in Kafka: old versions of DescribeConfigs cannot return longer ones.
 const VALUE_BYTES_MAX: usize = i16::MAX as usize;
 
@@ -69,6 +69,7 @@ impl Operation {
 pub(crate) fn alter_configs(
     image: &Image,
     settings: &Settings,
+    access: &Access,
     request: IncrementalAlterConfigsRequest,
 ) -> (Decision, IncrementalAlterConfigsResponse) {
     let mut decision = Decision::nothing();
@@ -80,7 +81,7 @@ pub(crate) fn alter_configs(
     for resource in &request.resources {
         let times = seen[&(resource.resource_type, resource.resource_name.clone())];
         let altered = match times {
-            1 => alter(image, settings, resource),
+            1 => alter(image, settings, access, resource),
             _ => Err(invalid_request("Each resource must appear at most once.".to_owned())),
         };
         responses.push(match altered {
@@ -125,9 +126,11 @@ fn invalid_request(message: String) -> ApiError {
 fn alter(
     image: &Image,
     settings: &Settings,
+    access: &Access,
     resource: &AlterConfigsResource,
 ) -> Result<Vec<MetadataRecord>, ApiError> {
     check_form(resource)?;
+    check_config(access, acl::Operation::AlterConfigs, resource.resource_type, &resource.resource_name)?;
     match resource.resource_type {
         ConfigResource::TOPIC => alter_topic(image, settings, resource),
         ConfigResource::BROKER => alter_broker(image, settings, resource),

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use milena_probe::{always, sometimes};
+use milena_security::acl::{Access, Operation, ResourceType};
 use milena_types::{ErrorCode, NodeId};
 use milena_wire::Str;
 use milena_wire::messages::create_partitions_request::{CreatePartitionsRequest, CreatePartitionsTopic};
@@ -16,6 +17,7 @@ use super::Decision;
 use super::assignment::{assigned_partition, fill_elr, placed_partitions};
 use crate::api_error::ApiError;
 use crate::image::{Image, Partition, Topic, partition_record};
+use crate::mutation_quota::MutationQuota;
 
 /// More new partitions in one request are rejected.
 const PARTITIONS_MAX: usize = 10_000;
@@ -23,6 +25,7 @@ const PARTITIONS_MAX: usize = 10_000;
 /// Creates the partitions of each topic that can get them. `entropy` has at least one number per topic.
 pub(crate) fn create_partitions(
     image: &Image,
+    (access, quota): (&Access, &mut MutationQuota<'_>),
     request: &CreatePartitionsRequest,
     entropy: &[u64],
 ) -> (Decision, CreatePartitionsResponse) {
@@ -36,8 +39,15 @@ pub(crate) fn create_partitions(
     results.extend(again.iter().map(|name| answer(name, Some(&duplicate))));
     let once = request.topics.iter().zip(entropy).filter(|(topic, _)| !again.contains(&topic.name));
     for (requested, seed) in once {
+        if let Err(code) = access.check(Operation::Alter, ResourceType::Topic, &requested.name) {
+            results.push(CreatePartitionsTopicResult {
+                error_code: code.code(),
+                ..answer(&requested.name, None)
+            });
+            continue;
+        }
         let room = PARTITIONS_MAX - decision.records.len();
-        results.push(match create(image, requested, room, *seed) {
+        results.push(match create(image, quota, requested, room, *seed) {
             Ok(records) => {
                 decision.records.extend(records);
                 answer(&requested.name, None)
@@ -48,7 +58,8 @@ pub(crate) fn create_partitions(
     if request.validate_only {
         decision = Decision::nothing();
     }
-    (decision, CreatePartitionsResponse { results, ..Default::default() })
+    let throttle_time_ms = quota.throttle_time_ms();
+    (decision, CreatePartitionsResponse { results, throttle_time_ms, ..Default::default() })
 }
 
 /// The result for one topic.
@@ -63,6 +74,7 @@ pub(crate) fn answer(name: &Str, error: Option<&ApiError>) -> CreatePartitionsTo
 
 fn create(
     image: &Image,
+    quota: &mut MutationQuota<'_>,
     requested: &CreatePartitionsTopic,
     room: usize,
     seed: u64,
@@ -96,6 +108,7 @@ fn create(
         None => placed_partitions(image, additional, topic.replication_factor(), seed)?,
     };
     always!(new.len() == additional, "{} partitions instead of {additional}", new.len());
+    quota.take(additional)?;
     fill_elr(image, image.min_insync_replicas(topic.name.as_str()), &mut new);
     sometimes!("a topic got more partitions");
     let records = (existing..).zip(&new).map(|(index, partition)| {

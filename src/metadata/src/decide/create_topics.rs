@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use milena_probe::{always, sometimes};
+use milena_security::acl::{Access, Operation, ResourceType};
 use milena_types::internal_topics::CLUSTER_METADATA;
 use milena_types::{ErrorCode, InvalidTopicName, TopicId, TopicName, Uuid};
 use milena_wire::Str;
@@ -22,6 +23,7 @@ use super::assignment::{fill_elr, new_partitions, partition_count};
 use crate::api_error::ApiError;
 use crate::features::ELIGIBLE_LEADER_REPLICAS;
 use crate::image::{ConfigResource, Image, MIN_INSYNC_REPLICAS, Partition, partition_record};
+use crate::mutation_quota::MutationQuota;
 use crate::settings::Settings;
 
 /// A request for more partitions is rejected as a whole.
@@ -31,6 +33,7 @@ const PARTITIONS_MAX: usize = 10_000;
 pub(crate) fn create_topics(
     image: &Image,
     settings: &Settings,
+    (access, quota): (&Access, &mut MutationQuota<'_>),
     request: CreateTopicsRequest,
     entropy: &[u64],
 ) -> (Decision, CreateTopicsResponse) {
@@ -39,7 +42,14 @@ pub(crate) fn create_topics(
         "too little entropy for {} topics",
         request.topics.len()
     );
-    let requested: usize = request.topics.iter().map(|topic| partition_count(settings, topic)).sum();
+    let may_create_all = access.allows_cluster(Operation::Create);
+    let denial = |topic: &CreatableTopic| {
+        let checked = || access.check(Operation::Create, ResourceType::Topic, &topic.name).err();
+        if may_create_all { None } else { checked() }
+    };
+    let denials: Vec<Option<ErrorCode>> = request.topics.iter().map(denial).collect();
+    let allowed = request.topics.iter().zip(&denials).filter(|(_, denial)| denial.is_none());
+    let requested: usize = allowed.map(|(topic, _)| partition_count(settings, topic)).sum();
     if requested > PARTITIONS_MAX {
         sometimes!("a request for too many partitions was refused");
         let message = "Excessively large number of partitions per request.";
@@ -51,15 +61,19 @@ pub(crate) fn create_topics(
     let mut decision = Decision::nothing();
     let mut ids = BTreeSet::new();
     let mut topics = Vec::with_capacity(request.topics.len());
-    for (topic, entropy) in request.topics.iter().zip(entropy.chunks_exact(3)) {
+    for ((topic, denial), entropy) in request.topics.iter().zip(denials).zip(entropy.chunks_exact(3)) {
         if duplicates.contains(&topic.name) || topic.name == CLUSTER_METADATA {
             continue;
         }
+        if let Some(code) = denial {
+            topics.push(failed_topic(&topic.name, &ApiError::new(code, "Authorization failed.")));
+            continue;
+        }
         let id = fresh_id(image, &mut ids, entropy[0], entropy[1]);
-        topics.push(match create_topic(image, settings, topic, id, entropy[2]) {
+        topics.push(match create_topic(image, settings, quota, topic, id, entropy[2]) {
             Ok((records, result)) => {
                 decision.records.extend(records);
-                result
+                visible_part(access, result)
             }
             Err(error) => failed_topic(&topic.name, &error),
         });
@@ -75,7 +89,22 @@ pub(crate) fn create_topics(
     if request.validate_only {
         decision = Decision::nothing();
     }
-    (decision, CreateTopicsResponse { topics, ..Default::default() })
+    let throttle_time_ms = quota.throttle_time_ms();
+    (decision, CreateTopicsResponse { topics, throttle_time_ms, ..Default::default() })
+}
+
+/// Leaves out the configuration of a new topic, unless the client may describe it (KIP-525).
+fn visible_part(access: &Access, result: CreatableTopicResult) -> CreatableTopicResult {
+    if access.allows(Operation::DescribeConfigs, ResourceType::Topic, &result.name) {
+        return result;
+    }
+    CreatableTopicResult {
+        topic_config_error_code: ErrorCode::TopicAuthorizationFailed.code(),
+        num_partitions: -1,
+        replication_factor: -1,
+        configs: Some(Vec::new()),
+        ..result
+    }
 }
 
 /// The result of a topic that was not created.
@@ -110,6 +139,7 @@ fn fresh_id(image: &Image, taken: &mut BTreeSet<TopicId>, high: u64, low: u64) -
 fn create_topic(
     image: &Image,
     settings: &Settings,
+    quota: &mut MutationQuota<'_>,
     topic: &CreatableTopic,
     id: TopicId,
     seed: u64,
@@ -117,6 +147,7 @@ fn create_topic(
     let name = check_name(image, &topic.name)?;
     let overrides = check_overrides(settings, topic)?;
     let mut partitions = new_partitions(image, settings, topic, seed)?;
+    quota.take(partitions.len())?;
     let min_insync_replicas = overrides.get(MIN_INSYNC_REPLICAS).and_then(|value| value.trim().parse().ok());
     let min_insync_replicas = min_insync_replicas.unwrap_or_else(|| image.min_insync_replicas(name.as_str()));
     fill_elr(image, min_insync_replicas, &mut partitions);

@@ -1,7 +1,9 @@
-//! DeleteTopics, by name or by id. It must never delete another topic that got the same name.
+//! DeleteTopics, by name or by id. It must never delete another topic that got the same name, nor reveal
+//! a topic to a client that may not describe it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use milena_security::acl::{Access, Operation, ResourceType};
 use milena_types::{ErrorCode, TopicId};
 use milena_wire::Str;
 use milena_wire::messages::delete_topics_request::DeleteTopicsRequest;
@@ -10,7 +12,10 @@ use milena_wire::messages::remove_topic_record::RemoveTopicRecord;
 use milena_wire::metadata_record::MetadataRecord;
 
 use super::Decision;
-use crate::image::Image;
+use crate::api_error::ApiError;
+use crate::image::{Image, Topic};
+use crate::mutation_quota::MutationQuota;
+use crate::permissions::denied;
 use crate::settings::Settings;
 
 /// Kafka's messages for unknown topics.
@@ -21,6 +26,7 @@ const UNKNOWN_ID: &str = "This server does not host this topic ID.";
 pub(crate) fn delete_topics(
     image: &Image,
     settings: &Settings,
+    (access, quota): (&Access, &mut MutationQuota<'_>),
     request: DeleteTopicsRequest,
 ) -> (Decision, DeleteTopicsResponse) {
     let mut responses = Vec::new();
@@ -47,62 +53,91 @@ pub(crate) fn delete_topics(
             )),
         }
     }
-    let mut removed = BTreeSet::new();
-    for (id, times) in &ids {
-        responses.push(match image.topic_by_id(*id) {
-            _ if *times > 1 => failure(None, *id, ErrorCode::InvalidRequest, "Duplicate topic id."),
-            None => failure(None, *id, ErrorCode::UnknownTopicId, UNKNOWN_ID),
-            Some(topic) => remove(settings, &Str::from(&topic.name), *id, &mut removed),
+    let access = if access.allows_cluster(Operation::Delete) { &Access::OPEN } else { access };
+    let mut deletion = Deletion { image, settings, access, quota, removed: BTreeSet::new() };
+    // a topic that the request names twice is not deleted, so the names come first
+    let by_name: Vec<_> =
+        names.iter().map(|(name, times)| deletion.by_name(name, *times, &mut ids)).collect();
+    responses.extend(ids.into_iter().map(|(id, times)| deletion.by_id(id, times)));
+    responses.extend(by_name);
+    let throttle_time_ms = deletion.quota.throttle_time_ms();
+    let record = |topic_id| MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id, ..Default::default() });
+    (
+        Decision::of(deletion.removed.into_iter().map(record).collect()),
+        DeleteTopicsResponse { responses, throttle_time_ms, ..Default::default() },
+    )
+}
+
+struct Deletion<'a, 'q> {
+    image: &'a Image,
+    settings: &'a Settings,
+    access: &'a Access,
+    quota: &'a mut MutationQuota<'q>,
+    removed: BTreeSet<TopicId>,
+}
+
+impl Deletion<'_, '_> {
+    /// Takes the topic out of `ids` if it is there as well.
+    fn by_name(&mut self, name: &Str, times: u32, ids: &mut BTreeMap<TopicId, u32>) -> DeletableTopicResult {
+        if times > 1 {
+            return failure(Some(name), TopicId::ZERO, ErrorCode::InvalidRequest, "Duplicate topic name.");
+        }
+        let checked = self.check(Operation::Describe, name).and_then(|()| {
+            let unknown = || ApiError::new(ErrorCode::UnknownTopicOrPartition, UNKNOWN_NAME);
+            let topic = self.image.topic(name).ok_or_else(unknown)?;
+            self.check(Operation::Delete, name).map(|()| topic)
         });
-    }
-    for (name, times) in &names {
-        let response = match image.topic(name) {
-            _ if *times > 1 => {
-                failure(Some(name), TopicId::ZERO, ErrorCode::InvalidRequest, "Duplicate topic name.")
-            }
-            None => failure(Some(name), TopicId::ZERO, ErrorCode::UnknownTopicOrPartition, UNKNOWN_NAME),
-            Some(topic) if ids.contains_key(&topic.id) => {
-                // the request names the topic twice, so it is not deleted
-                removed.remove(&topic.id);
-                responses.retain(|response| response.topic_id != topic.id);
+        match checked {
+            Err(error) => failure(Some(name), TopicId::ZERO, error.code, &error.message),
+            Ok(topic) if ids.remove(&topic.id).is_some() => {
                 let message = "The provided topic name maps to an ID that was already supplied.";
                 failure(Some(name), topic.id, ErrorCode::InvalidRequest, message)
             }
-            Some(topic) => remove(settings, name, topic.id, &mut removed),
+            Ok(topic) => self.remove(topic),
+        }
+    }
+
+    fn by_id(&mut self, id: TopicId, times: u32) -> DeletableTopicResult {
+        if times > 1 {
+            return failure(None, id, ErrorCode::InvalidRequest, "Duplicate topic id.");
+        }
+        let Some(topic) = self.image.topic_by_id(id) else {
+            return failure(None, id, ErrorCode::UnknownTopicId, UNKNOWN_ID);
         };
-        responses.push(response);
+        let name = Str::from(&topic.name);
+        match self.check(Operation::Delete, &name) {
+            Ok(()) => self.remove(topic),
+            Err(error) => {
+                let is_visible = self.access.allows(Operation::Describe, ResourceType::Topic, &name);
+                failure(is_visible.then_some(&name), id, error.code, &error.message)
+            }
+        }
     }
-    let records = removed
-        .into_iter()
-        .map(|topic_id| MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id, ..Default::default() }));
-    let decision = Decision { records: records.collect(), notes: Vec::new() };
-    (decision, DeleteTopicsResponse { responses, ..Default::default() })
+
+    fn check(&self, operation: Operation, name: &str) -> Result<(), ApiError> {
+        self.access.check(operation, ResourceType::Topic, name).map_err(denied)
+    }
+
+    fn remove(&mut self, topic: &Topic) -> DeletableTopicResult {
+        let (name, topic_id) = (Str::from(&topic.name), topic.id);
+        if !self.settings.delete_topics {
+            let message = "Topic deletion is disabled.";
+            return failure(Some(&name), topic_id, ErrorCode::TopicDeletionDisabled, message);
+        }
+        if let Err(error) = self.quota.take(topic.partitions.len()) {
+            return failure(Some(&name), topic_id, error.code, &error.message);
+        }
+        self.removed.insert(topic_id);
+        DeletableTopicResult { name: Some(name), topic_id, ..Default::default() }
+    }
 }
 
-fn remove(
-    settings: &Settings,
-    name: &Str,
-    id: TopicId,
-    removed: &mut BTreeSet<TopicId>,
-) -> DeletableTopicResult {
-    if !settings.delete_topics {
-        return failure(Some(name), id, ErrorCode::TopicDeletionDisabled, "Topic deletion is disabled.");
-    }
-    removed.insert(id);
-    DeletableTopicResult { name: Some(name.detached()), topic_id: id, ..Default::default() }
-}
-
-fn failure(
-    name: Option<&Str>,
-    topic_id: TopicId,
-    code: ErrorCode,
-    message: &'static str,
-) -> DeletableTopicResult {
+fn failure(name: Option<&Str>, topic_id: TopicId, code: ErrorCode, message: &str) -> DeletableTopicResult {
     DeletableTopicResult {
         name: name.map(Str::detached),
         topic_id,
         error_code: code.code(),
-        error_message: Some(Str::from(message)),
+        error_message: Some(Str::copy_from(message)),
         ..Default::default()
     }
 }

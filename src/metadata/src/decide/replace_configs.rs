@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 
+use milena_security::acl::Access;
 use milena_wire::Str;
 use milena_wire::messages::alter_configs_request::{AlterConfigsRequest, AlterConfigsResource};
 use milena_wire::messages::alter_configs_response::{AlterConfigsResourceResponse, AlterConfigsResponse};
@@ -21,6 +22,7 @@ use crate::settings::Settings;
 pub(crate) fn replace_configs(
     image: &Image,
     settings: &Settings,
+    access: &Access,
     request: AlterConfigsRequest,
 ) -> (Decision, AlterConfigsResponse) {
     let mut seen = BTreeSet::new();
@@ -34,7 +36,7 @@ pub(crate) fn replace_configs(
         validate_only: request.validate_only,
         ..Default::default()
     };
-    let (decision, response) = alter_configs(image, settings, incremental);
+    let (decision, response) = alter_configs(image, settings, access, incremental);
     let responses = response.responses.into_iter().map(|one| AlterConfigsResourceResponse {
         error_code: one.error_code,
         error_message: one.error_message,

@@ -6,8 +6,8 @@ mod check;
 mod configs;
 mod partition;
 mod records;
+mod security;
 mod topic;
-mod unserved;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,10 +22,10 @@ pub use configs::ConfigResource;
 pub(crate) use configs::{MIN_INSYNC_REPLICAS, UNCLEAN_LEADER_ELECTION, cluster_config};
 pub use partition::{LeaderRecovery, Partition, directory};
 pub(crate) use records::{ids, partition_record};
+use security::Security;
 pub use topic::Topic;
-use unserved::UnservedRecords;
 
-/// The cluster at an offset of the metadata log. A clone copies the maps and shares the topics.
+/// The cluster at an offset of the metadata log. A clone copies the maps and shares the topics and ACLs.
 #[derive(Clone, Default, Debug)]
 pub struct Image {
     /// The offset after the last applied record.
@@ -40,8 +40,7 @@ pub struct Image {
     pub(crate) configs: BTreeMap<ConfigResource, BTreeMap<String, String>>,
     /// The first producer id that was never allocated.
     pub(crate) next_producer_id: i64,
-    /// Records of features that are not implemented yet.
-    pub(crate) unserved: UnservedRecords,
+    pub(crate) security: Security,
     /// The image before the current metadata transaction (KIP-868), for an abort.
     pub(crate) before_transaction: Option<Box<Image>>,
 }
@@ -57,12 +56,14 @@ impl Image {
         self.next_offset
     }
 
-    /// Copies features, controllers and offset to `target`. Does nothing during a metadata transaction.
+    /// Copies features, controllers, ACLs, credentials, quotas and offset to `target`. Does nothing during a
+    /// metadata transaction.
     pub fn copy_summary(&self, target: &mut Image) {
         if self.in_transaction() {
             return;
         }
         target.next_offset = self.next_offset;
+        target.security.clone_from(&self.security);
         if target.features != self.features {
             target.features.clone_from(&self.features);
         }

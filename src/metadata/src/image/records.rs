@@ -61,7 +61,7 @@ impl Image {
                 ProducerIdsRecord { broker_id: -1, broker_epoch: -1, next_producer_id, ..Default::default() };
             records.push(MetadataRecord::ProducerIds(record));
         }
-        records.extend(self.unserved.records());
+        records.extend(self.security.records());
         records
     }
 
@@ -90,7 +90,7 @@ impl Image {
             && self.metric_names == other.metric_names
             && self.configs == other.configs
             && self.next_producer_id == other.next_producer_id
-            && self.unserved == other.unserved
+            && self.security == other.security
             && self.brokers().map(without_offset).eq(other.brokers().map(without_offset))
     }
 }

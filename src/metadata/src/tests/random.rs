@@ -1,8 +1,10 @@
 //! Random requests in any order: after each batch the image is valid, replaying the log or the image's own
 //! records gives an equal image, and epochs never fall.
 
+use milena_security::acl::{AclBinding, CLUSTER_NAME, Operation, ResourceType};
 use proptest::prelude::*;
 
+use super::security::{acls_of, allow, deletion, quota, secured, upsertion};
 use super::*;
 use crate::features::ELIGIBLE_LEADER_REPLICAS;
 
@@ -92,6 +94,12 @@ enum Step {
         millis: u64,
     },
     Failover,
+    /// `user` asks for a change of an ACL, credential, quota or token of `other`.
+    Secure {
+        kind: u8,
+        user: &'static str,
+        other: &'static str,
+    },
 }
 
 const NAMES: [&str; 5] = ["a", "b.c", "b_c", "d", "not/legal"];
@@ -125,6 +133,8 @@ fn step() -> impl Strategy<Value = Step> {
         3 => (0u64..6000).prop_map(|millis| Step::Pass { millis }),
         2 => (5000u64..12000).prop_map(|millis| Step::PassUnnoticed { millis }),
         1 => Just(Step::Failover),
+        10 => (0u8..8, prop::sample::select(&["admin", "admin", "ann", "bob"]), prop::sample::select(&["ann", "bob"]))
+            .prop_map(|(kind, user, other)| Step::Secure { kind, user, other }),
     ]
 }
 
@@ -191,16 +201,40 @@ impl World {
             }
             Step::Pass { millis } => self.pass(Duration::from_millis(millis)),
             Step::PassUnnoticed { millis } => self.now = self.now.after(Duration::from_millis(millis)),
-            Step::Failover => {
-                self.controller = Metadata::new(settings(), self.replayed.clone());
-                let outcome = self.controller.activate(self.time(), None);
-                assert_eq!(outcome.records, []);
-            }
+            Step::Failover => self.fail_over(),
+            Step::Secure { kind, user, other } => self.change_security(kind, user, other),
         }
     }
 }
 
 impl World {
+    /// Only a user that may alter the cluster changes ACLs and credentials.
+    fn change_security(&mut self, kind: u8, user: &str, other: &str) {
+        let may_alter = |(_, acl): (Uuid, &AclBinding)| acl.principal == format!("User:{user}");
+        let is_allowed = user == "admin" || self.replayed.acls().iter().any(may_alter);
+        let rate = |value| vec![quota(&[("user", Some(other))], &[("producer_byte_rate", value)])];
+        self.take_fresh();
+        self.log_in(user);
+        match kind {
+            0 | 1 => drop(self.create_acls(vec![allow(
+                other,
+                Operation::All,
+                ResourceType::Cluster,
+                CLUSTER_NAME,
+            )])),
+            2 => drop(self.delete_acls(vec![acls_of(Some(other))])),
+            3 => drop(self.alter_users(vec![], vec![upsertion(other, 1, 4096)])),
+            4 => drop(self.alter_users(vec![deletion(other, 1)], vec![])),
+            5 => drop(self.alter_quotas(rate(Some(9.0)), false)),
+            6 => drop(self.alter_quotas(rate(None), false)),
+            _ => drop(self.create_token(Some(other), "User")),
+        }
+        self.requester = None;
+        let may_change = if kind == 7 { user == "admin" || user == other } else { is_allowed };
+        assert!(may_change || self.take_fresh().is_empty(), "{user} made change {kind}");
+        assert!(self.replayed.acls().len() <= 2, "an ACL is stored twice");
+    }
+
     fn set_elr_feature(&mut self, is_enabled: bool) {
         let (level, how) = if is_enabled { (1, 1) } else { (0, 2) };
         drop(self.update(&[(ELIGIBLE_LEADER_REPLICAS, level, how)]));
@@ -321,7 +355,7 @@ proptest! {
 
     #[test]
     fn random_requests_keep_the_image_valid(steps in prop::collection::vec(step(), 1..60)) {
-        let mut world = World::new();
+        let mut world = World::with(secured());
         let mut leaders = Leaders::new();
         for step in steps {
             world.take_step(step);
@@ -336,5 +370,8 @@ proptest! {
         }
         prop_assert!(restored.has_same_state(image), "C11: {:?}\n{:?}", restored, image);
         prop_assert_eq!(restored.check(), Ok(()));
+        prop_assert!(restored.acls().iter().eq(image.acls().iter()) && restored.tokens().eq(image.tokens()));
+        prop_assert!(restored.scram_credentials_from("").eq(image.scram_credentials_from("")));
+        prop_assert_eq!(restored.client_quotas(), image.client_quotas());
     }
 }

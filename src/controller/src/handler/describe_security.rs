@@ -1,0 +1,23 @@
+//! DescribeAcls and DescribeUserScramCredentials at a controller (KIP-919), from its committed metadata.
+
+use milena_metadata::{Image, acls_disabled, describe_acls, describe_scram_credentials};
+use milena_rpc::{Reply, Request};
+use milena_wire::ApiKey;
+
+use crate::service::ControllerService;
+
+/// Answers one of these requests, which was authorized.
+pub(crate) async fn answer(service: &ControllerService, request: &Request) -> Reply {
+    // a clone, because a large answer must not delay the readers that authorize heartbeats
+    let image = service.controller.read_summary(Image::clone).await;
+    let reply = match request.key {
+        ApiKey::DescribeAcls if service.config.authorizer.is_none() => {
+            Ok(Reply::of(request, &acls_disabled()))
+        }
+        ApiKey::DescribeAcls => {
+            request.decode().map(|body| Reply::of(request, &describe_acls(&image, &body)))
+        }
+        _ => request.decode().map(|body| Reply::of(request, &describe_scram_credentials(&image, &body))),
+    };
+    reply.unwrap_or_else(|error| Reply::Close { reason: error.to_string() })
+}

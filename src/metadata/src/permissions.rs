@@ -1,0 +1,88 @@
+//! The permissions that requests to a controller need, and Kafka's errors for missing ones. Requests about
+//! topics, configurations and tokens are checked in their decisions, for each resource.
+
+use milena_security::acl::{Access, CLUSTER_NAME, Operation, ResourceType};
+use milena_types::ErrorCode;
+use milena_wire::ApiKey;
+
+use crate::api_error::ApiError;
+use crate::image::ConfigResource;
+
+/// The operation on the cluster that every request of this API needs at a controller, if there is one.
+pub fn cluster_operation(key: ApiKey) -> Option<Operation> {
+    Some(match key {
+        ApiKey::ApiVersions
+        | ApiKey::SaslHandshake
+        | ApiKey::SaslAuthenticate
+        | ApiKey::CreateTopics
+        | ApiKey::DeleteTopics
+        | ApiKey::CreatePartitions
+        | ApiKey::DescribeConfigs
+        | ApiKey::AlterConfigs
+        | ApiKey::IncrementalAlterConfigs
+        | ApiKey::CreateDelegationToken
+        | ApiKey::RenewDelegationToken
+        | ApiKey::ExpireDelegationToken => return None,
+        ApiKey::DescribeQuorum
+        | ApiKey::DescribeAcls
+        | ApiKey::DescribeUserScramCredentials
+        | ApiKey::ListPartitionReassignments => Operation::Describe,
+        ApiKey::ElectLeaders
+        | ApiKey::AlterPartitionReassignments
+        | ApiKey::UnregisterBroker
+        | ApiKey::UnregisterController
+        | ApiKey::UpdateFeatures
+        | ApiKey::CreateAcls
+        | ApiKey::DeleteAcls
+        | ApiKey::AlterUserScramCredentials
+        | ApiKey::AddRaftVoter
+        | ApiKey::RemoveRaftVoter
+        // unlike at a broker
+        | ApiKey::DescribeCluster => Operation::Alter,
+        ApiKey::AlterClientQuotas => Operation::AlterConfigs,
+        // the requests of nodes, and any API that is added without a line above
+        _ => Operation::ClusterAction,
+    })
+}
+
+/// Checks the [`cluster_operation`] of an API.
+pub fn check_api(access: &Access, key: ApiKey) -> Result<(), ApiError> {
+    let Some(operation) = cluster_operation(key) else { return Ok(()) };
+    access.check_cluster(operation).map_err(|code| {
+        let operation = constant_name(operation.name());
+        ApiError::new(code, format!("Request {} needs {operation} permission.", key.name()))
+    })
+}
+
+/// Checks `operation` on the resource that has a configuration of this type and name. That is the cluster
+/// for all types but topics and groups.
+pub fn check_config(access: &Access, operation: Operation, kind: i8, name: &str) -> Result<(), ApiError> {
+    let checked = match kind {
+        ConfigResource::TOPIC => access.check(operation, ResourceType::Topic, name),
+        ConfigResource::GROUP => access.check(operation, ResourceType::Group, name),
+        _ => access.check(operation, ResourceType::Cluster, CLUSTER_NAME),
+    };
+    checked.map_err(denied)
+}
+
+/// The error with Kafka's default message.
+pub(crate) fn denied(code: ErrorCode) -> ApiError {
+    let message = match code {
+        ErrorCode::TopicAuthorizationFailed => "Topic authorization failed.",
+        ErrorCode::GroupAuthorizationFailed => "Group authorization failed.",
+        _ => "Cluster authorization failed.",
+    };
+    ApiError::new(code, message)
+}
+
+/// A name as Kafka's messages have it: `CLUSTER_ACTION` for `ClusterAction`.
+pub(crate) fn constant_name(name: &str) -> String {
+    let mut constant = String::new();
+    for letter in name.chars() {
+        if letter.is_ascii_uppercase() && !constant.is_empty() {
+            constant.push('_');
+        }
+        constant.push(letter.to_ascii_uppercase());
+    }
+    constant
+}

@@ -1,0 +1,327 @@
+//! An ordered map whose clones share their entries. The metadata image is cloned for each batch of records,
+//! so neither a clone nor the next change may copy all ACLs, users or quotas.
+
+use std::borrow::Borrow;
+use std::cmp::Ordering;
+use std::fmt;
+use std::sync::Arc;
+
+/// An AVL tree. A clone takes constant time, and a change copies only the shared nodes on its path.
+pub struct SharedMap<K, V> {
+    root: Link<K, V>,
+    len: usize,
+}
+
+type Link<K, V> = Option<Arc<Node<K, V>>>;
+
+const LEFT: usize = 0;
+const RIGHT: usize = 1;
+
+struct Node<K, V> {
+    entry: Arc<(K, V)>,
+    children: [Link<K, V>; 2],
+    height: u8,
+}
+
+impl<K, V> SharedMap<K, V> {
+    /// An empty map.
+    pub const fn new() -> SharedMap<K, V> {
+        SharedMap { root: None, len: 0 }
+    }
+
+    /// The number of entries.
+    pub fn len(&self) -> usize {
+        self.len
+    }
+
+    /// Whether there are no entries.
+    pub fn is_empty(&self) -> bool {
+        self.len == 0
+    }
+
+    /// All entries by key.
+    pub fn iter(&self) -> Entries<'_, K, V> {
+        let mut entries = Entries { path: Vec::new() };
+        entries.descend(&self.root);
+        entries
+    }
+
+    /// All values by key.
+    pub fn values(&self) -> impl Iterator<Item = &V> {
+        self.iter().map(|(_, value)| value)
+    }
+
+    /// The value of `key`.
+    pub fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>
+    where
+        K: Borrow<Q>,
+    {
+        self.floor(key).filter(|(found, _)| (*found).borrow() == key).map(|(_, value)| value)
+    }
+
+    /// Whether `key` has a value.
+    pub fn contains_key<Q: Ord + ?Sized>(&self, key: &Q) -> bool
+    where
+        K: Borrow<Q>,
+    {
+        self.get(key).is_some()
+    }
+
+    /// The last entry whose key is not above `key`.
+    pub fn floor<Q: Ord + ?Sized>(&self, key: &Q) -> Option<(&K, &V)>
+    where
+        K: Borrow<Q>,
+    {
+        let (mut link, mut best) = (&self.root, None);
+        while let Some(node) = link {
+            let entry = Some((&node.entry.0, &node.entry.1));
+            match key.cmp(node.entry.0.borrow()) {
+                Ordering::Less => link = &node.children[LEFT],
+                Ordering::Equal => return entry,
+                Ordering::Greater => (link, best) = (&node.children[RIGHT], entry),
+            }
+        }
+        best
+    }
+
+    /// The entries whose keys are not below `key`, by key.
+    pub fn range_from<Q: Ord + ?Sized>(&self, key: &Q) -> Entries<'_, K, V>
+    where
+        K: Borrow<Q>,
+    {
+        let (mut link, mut path) = (&self.root, Vec::new());
+        while let Some(node) = link {
+            if key <= node.entry.0.borrow() {
+                path.push(node.as_ref());
+                link = &node.children[LEFT];
+            } else {
+                link = &node.children[RIGHT];
+            }
+        }
+        Entries { path }
+    }
+
+    /// Sets the value of `key`. Returns whether the key is new.
+    pub fn insert(&mut self, key: K, value: V) -> bool
+    where
+        K: Ord,
+    {
+        let is_new = insert(&mut self.root, Arc::new((key, value)));
+        self.len += usize::from(is_new);
+        is_new
+    }
+
+    /// Removes `key`. Returns whether it had a value.
+    pub fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> bool
+    where
+        K: Borrow<Q>,
+    {
+        let is_known = self.contains_key(key);
+        if is_known {
+            remove(&mut self.root, key);
+            self.len -= 1;
+        }
+        is_known
+    }
+}
+
+fn height<K, V>(link: &Link<K, V>) -> u8 {
+    link.as_ref().map_or(0, |node| node.height)
+}
+
+impl<K, V> Node<K, V> {
+    fn update_height(&mut self) {
+        self.height = 1 + height(&self.children[LEFT]).max(height(&self.children[RIGHT]));
+    }
+}
+
+/// Makes the child on `side` the root of this subtree.
+fn rotate<K, V>(root: &mut Arc<Node<K, V>>, side: usize) {
+    let old = Arc::make_mut(root);
+    let Some(mut child) = old.children[side].take() else { return };
+    old.children[side] = Arc::make_mut(&mut child).children[1 - side].take();
+    old.update_height();
+    let old = std::mem::replace(root, child);
+    let new = Arc::make_mut(root);
+    new.children[1 - side] = Some(old);
+    new.update_height();
+}
+
+/// Restores the balance of a subtree after the height of one child has changed by one.
+fn balance<K, V>(root: &mut Arc<Node<K, V>>) {
+    let node = Arc::make_mut(root);
+    let (left, right) = (height(&node.children[LEFT]), height(&node.children[RIGHT]));
+    if left.abs_diff(right) < 2 {
+        return node.update_height();
+    }
+    let side = if left > right { LEFT } else { RIGHT };
+    if let Some(child) = &mut node.children[side]
+        && height(&child.children[1 - side]) > height(&child.children[side])
+    {
+        rotate(child, 1 - side);
+    }
+    rotate(root, side);
+}
+
+fn insert<K: Ord, V>(link: &mut Link<K, V>, entry: Arc<(K, V)>) -> bool {
+    let Some(root) = link else {
+        *link = Some(Arc::new(Node { entry, children: [None, None], height: 1 }));
+        return true;
+    };
+    let node = Arc::make_mut(root);
+    let is_new = match entry.0.cmp(&node.entry.0) {
+        Ordering::Less => insert(&mut node.children[LEFT], entry),
+        Ordering::Greater => insert(&mut node.children[RIGHT], entry),
+        Ordering::Equal => {
+            node.entry = entry;
+            false
+        }
+    };
+    balance(root);
+    is_new
+}
+
+fn remove<K: Borrow<Q>, V, Q: Ord + ?Sized>(link: &mut Link<K, V>, key: &Q) {
+    let Some(root) = link else { return };
+    let node = Arc::make_mut(root);
+    match key.cmp(node.entry.0.borrow()) {
+        Ordering::Less => remove(&mut node.children[LEFT], key),
+        Ordering::Greater => remove(&mut node.children[RIGHT], key),
+        Ordering::Equal => match pop_first(&mut node.children[RIGHT]) {
+            Some(next) => node.entry = next,
+            None => {
+                *link = node.children[LEFT].take();
+                return;
+            }
+        },
+    }
+    balance(root);
+}
+
+fn pop_first<K, V>(link: &mut Link<K, V>) -> Option<Arc<(K, V)>> {
+    let root = link.as_mut()?;
+    let node = Arc::make_mut(root);
+    let Some(first) = pop_first(&mut node.children[LEFT]) else {
+        let first = node.entry.clone();
+        *link = node.children[RIGHT].take();
+        return Some(first);
+    };
+    balance(root);
+    Some(first)
+}
+
+/// Entries of a [`SharedMap`] by key.
+pub struct Entries<'a, K, V> {
+    /// The nodes that are still to come with their right subtrees, the next one last.
+    path: Vec<&'a Node<K, V>>,
+}
+
+impl<'a, K, V> Entries<'a, K, V> {
+    fn descend(&mut self, mut link: &'a Link<K, V>) {
+        while let Some(node) = link {
+            self.path.push(node);
+            link = &node.children[LEFT];
+        }
+    }
+}
+
+impl<'a, K, V> Iterator for Entries<'a, K, V> {
+    type Item = (&'a K, &'a V);
+
+    fn next(&mut self) -> Option<(&'a K, &'a V)> {
+        let node = self.path.pop()?;
+        self.descend(&node.children[RIGHT]);
+        Some((&node.entry.0, &node.entry.1))
+    }
+}
+
+impl<K, V> Clone for Node<K, V> {
+    fn clone(&self) -> Self {
+        Node { entry: self.entry.clone(), children: self.children.clone(), height: self.height }
+    }
+}
+
+impl<K, V> Clone for SharedMap<K, V> {
+    fn clone(&self) -> Self {
+        SharedMap { root: self.root.clone(), len: self.len }
+    }
+}
+
+impl<K, V> Default for SharedMap<K, V> {
+    fn default() -> Self {
+        SharedMap::new()
+    }
+}
+
+impl<K: PartialEq, V: PartialEq> PartialEq for SharedMap<K, V> {
+    /// Takes constant time for a map and its unchanged clone.
+    fn eq(&self, other: &Self) -> bool {
+        let root = |map: &Self| map.root.as_ref().map(Arc::as_ptr);
+        self.len == other.len && (root(self) == root(other) || self.iter().eq(other.iter()))
+    }
+}
+
+impl<K: Eq, V: Eq> Eq for SharedMap<K, V> {}
+
+impl<K: fmt::Debug, V: fmt::Debug> fmt::Debug for SharedMap<K, V> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_map().entries(self.iter()).finish()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn checked_height(link: &Link<u8, u8>) -> u8 {
+        let Some(node) = link else { return 0 };
+        let (left, right) = (checked_height(&node.children[LEFT]), checked_height(&node.children[RIGHT]));
+        assert!(left.abs_diff(right) < 2);
+        assert_eq!(node.height, 1 + left.max(right));
+        node.height
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(40))]
+
+        #[test]
+        fn each_clone_stays_equal_to_an_ordinary_map(changes in prop::collection::vec((0..60_u8, 0..3_u8), 0..200)) {
+            let (mut map, mut model, mut clones) = (SharedMap::new(), BTreeMap::new(), Vec::new());
+            for (key, value) in changes {
+                match value {
+                    0 => assert_eq!(map.remove(&key), model.remove(&key).is_some()),
+                    _ => assert_eq!(map.insert(key, value), model.insert(key, value).is_none()),
+                }
+                clones.push((map.clone(), model.clone(), 59 - key));
+            }
+            for (map, model, key) in clones {
+                checked_height(&map.root);
+                assert_eq!(map.len(), model.len());
+                assert!(map.iter().eq(model.iter()));
+                assert!(map.range_from(&key).eq(model.range(key..)));
+                assert_eq!(map.floor(&key), model.range(..=key).next_back());
+                assert_eq!(map.get(&key), model.get(&key));
+            }
+        }
+    }
+
+    #[test]
+    fn a_change_after_a_clone_copies_one_path() {
+        fn unshared(link: &Link<u32, ()>) -> usize {
+            let own = link.as_ref().filter(|node| Arc::strong_count(node) == 1);
+            own.map_or(0, |node| 1 + node.children.iter().map(unshared).sum::<usize>())
+        }
+        let mut map = SharedMap::new();
+        for key in 0..10_000 {
+            map.insert(key, ());
+        }
+        let before = map.clone();
+        map.remove(&77);
+        assert!((1..30).contains(&unshared(&map.root)));
+        assert_eq!((before.len(), map.len()), (10_000, 9_999));
+    }
+}
