@@ -11,7 +11,7 @@ use milena_quorum::{
     ChangeVotersRequest, Endpoint, FetchRequest, LogEnd, Peer, ReplicaKey, Request, Response, VoteRequest,
     Voter,
 };
-use milena_rpc::{RpcClient, RpcConfig, RpcError};
+use milena_rpc::{ClientSecurity, RpcClient, RpcConfig, RpcError};
 use milena_runtime::{BoxFuture, Lane, Runtime, Shared};
 use milena_types::{DirectoryId, ErrorCode, LeaderEpoch, NodeId, Offset};
 use milena_wire::messages::api_versions_request::ApiVersionsRequest;
@@ -44,6 +44,8 @@ pub struct RpcPortConfig {
     pub request_timeout: Duration,
     /// How long a fetch waits at the leader, and how much it returns.
     pub fetch_limits: fetch::FetchLimits,
+    /// TLS and SASL for the listener between controllers.
+    pub security: ClientSecurity,
 }
 
 /// Sends requests to other replicas. Clones share their connections.
@@ -218,6 +220,7 @@ impl Inner {
             request_timeout: self.config.request_timeout,
             max_frame_bytes: FRAME_BYTES_MAX,
             lane: Lane::Control,
+            security: self.config.security.clone(),
             ..RpcConfig::new(&self.config.client_id)
         };
         RpcClient::connect_with(&self.runtime, &endpoint.host, endpoint.port, &config).await

@@ -99,6 +99,7 @@ fn rpc() -> RpcPortConfig {
         client_id: "raft-client".to_owned(),
         request_timeout: Duration::from_secs(2),
         fetch_limits: FetchLimits { max_wait_ms: 500, max_bytes: 8 << 20 },
+        security: milena_rpc::ClientSecurity::default(),
     }
 }
 

@@ -7,13 +7,14 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use bytes::BufMut;
+use bytes::{BufMut, Bytes};
 use milena_probe::{always, sometimes};
 use milena_runtime::io::{AsyncReadExt, Error};
 use milena_runtime::{BoxFuture, ReadHalf, Runtime, WriteHalf};
 use milena_types::Instant;
 
 use crate::admission::{Admission, admit};
+use crate::authentication::{Session, Verdict};
 use crate::limits::Latch;
 use crate::open_connections::{Idle, OpenConnection};
 use crate::outbox::Outbox;
@@ -34,6 +35,10 @@ pub(crate) enum End {
     Failed(Error),
     /// The client sent invalid data, or the service closed the connection.
     Refused(String),
+    /// The client sent a request after the end of its SASL session.
+    Expired,
+    /// The client's re-authentication has failed, which is logged already.
+    LoginFailed,
     /// It was idle for too long.
     Idle(Duration),
     /// It was idle, and a new connection needed its place.
@@ -47,7 +52,7 @@ pub(crate) enum End {
 impl End {
     /// Whether pending replies are still sent.
     fn is_orderly(&self) -> bool {
-        matches!(self, End::Refused(_) | End::Replaced | End::Stopped)
+        matches!(self, End::Refused(_) | End::Expired | End::LoginFailed | End::Replaced | End::Stopped)
     }
 }
 
@@ -57,6 +62,10 @@ impl fmt::Display for End {
             End::Peer => f.write_str("closed by the client"),
             End::Failed(error) => write!(f, "{error}"),
             End::Refused(reason) => f.write_str(reason),
+            End::Expired => {
+                f.write_str("its SASL session has expired, and the client did not authenticate again")
+            }
+            End::LoginFailed => f.write_str("its re-authentication has failed"),
             End::Idle(span) => write!(f, "idle for {} s", span.as_secs_f64()),
             End::Replaced => f.write_str("idle, and replaced by a new connection"),
             End::Stalled(span) => {
@@ -67,11 +76,19 @@ impl fmt::Display for End {
     }
 }
 
+/// A connection whose client has authenticated, or need not.
+pub(crate) struct Established {
+    pub(crate) read: Box<dyn ReadHalf>,
+    pub(crate) write: Box<dyn WriteHalf>,
+    pub(crate) info: Arc<ConnectionInfo>,
+    /// `None` if the authentication never expires.
+    pub(crate) session: Option<Session>,
+}
+
 /// Serves one connection until it ends.
 pub(crate) async fn run(
     runtime: Runtime,
-    (read, write): (Box<dyn ReadHalf>, Box<dyn WriteHalf>),
-    info: Arc<ConnectionInfo>,
+    Established { read, write, info, session }: Established,
     service: Arc<dyn Service>,
     limits: Limits,
     stop: Latch,
@@ -81,6 +98,8 @@ pub(crate) async fn run(
     let mut connection = Running {
         service: &*service,
         info,
+        session,
+        muted: None,
         read,
         write,
         cutter: FrameCutter::new(limits.max_frame_bytes, RequestMemory::FREE_BYTES),
@@ -111,6 +130,9 @@ struct Running<'s> {
     service: &'s dyn Service,
     limits: &'s Limits,
     info: Arc<ConnectionInfo>,
+    session: Option<Session>,
+    /// The timer of a throttled connection. No request starts before it is ready.
+    muted: Option<BoxFuture<'static, ()>>,
     read: Box<dyn ReadHalf>,
     write: Box<dyn WriteHalf>,
     cutter: FrameCutter,
@@ -182,6 +204,11 @@ impl Running<'_> {
                 self.outbox.push(Answer::Ready(reply));
                 progress = true;
             }
+            if self.session.as_ref().is_some_and(Session::has_failed) && self.takes {
+                self.end(End::LoginFailed);
+                progress = true;
+            }
+            self.poll_mute(cx);
             if !self.takes_requests() || !self.poll_start(cx) {
                 return progress;
             }
@@ -207,12 +234,33 @@ impl Running<'_> {
         }
     }
 
+    /// Starts or ends the pause of a throttled connection.
+    fn poll_mute(&mut self, cx: &mut Context<'_>) {
+        // requests that a client sent before it left are still run; a frame must not keep its memory in a pause
+        if self.ending.is_some() || self.claim.is_some() || self.cutter.holds_memory() {
+            self.muted = None;
+            return;
+        }
+        loop {
+            if let Some(muted) = &mut self.muted {
+                if muted.as_mut().poll(cx).is_pending() {
+                    return;
+                }
+                self.muted = None;
+                self.last_active = self.runtime.clock.now();
+            }
+            let Some(until) = self.info.mute.take() else { return };
+            self.muted = Some(self.runtime.sleep_until(until));
+        }
+    }
+
     fn takes_requests(&self) -> bool {
         let room = self.outbox.in_flight() < self.limits.max_in_flight_per_connection;
         sometimes!("a connection has reached its limit of requests in flight", !room);
         let is_read = self.outbox.held() < UNREAD_MAX;
         sometimes!("a client does not read its replies, and no new requests are started", !is_read);
-        self.takes && self.call.is_none() && self.barrier.is_none() && room && is_read
+        let waits = self.call.is_some() || self.barrier.is_some() || self.muted.is_some();
+        self.takes && !waits && room && is_read
     }
 
     /// Starts the next request if its frame is complete, or claims memory for it. Returns whether anything
@@ -226,11 +274,10 @@ impl Running<'_> {
             self.grant(permit);
         }
         match self.cutter.cut() {
-            Ok(Cut::Frame(frame)) => match admit(frame, &self.info, self.service) {
-                Admission::Call(request) => self.call = Some(self.service.call(request)),
-                Admission::Answer(reply) => self.outbox.push(Answer::Ready(reply)),
-                Admission::Refuse(reason) => self.end(End::Refused(reason)),
-            },
+            Ok(Cut::Frame(frame)) => self.start(frame),
+            Ok(Cut::Claim(bytes)) if self.session.as_ref().is_some_and(|session| session.forbids(bytes)) => {
+                self.end(End::Expired);
+            }
             Ok(Cut::Claim(bytes)) => match self.limits.memory.try_claim(bytes) {
                 Some(permit) => self.grant(permit),
                 // the connection is ending, so it does not wait for memory
@@ -244,6 +291,22 @@ impl Running<'_> {
             Err(error) => self.end(End::Refused(error.to_string())),
         }
         true
+    }
+
+    fn start(&mut self, frame: Bytes) {
+        let frame = match &self.session {
+            None => frame,
+            Some(session) => match session.check(frame) {
+                Verdict::Request(frame) => frame,
+                Verdict::Login(call) => return self.call = Some(call),
+                Verdict::Expired => return self.end(End::Expired),
+            },
+        };
+        match admit(frame, &self.info, self.service) {
+            Admission::Call(request) => self.call = Some(self.service.call(request)),
+            Admission::Answer(reply) => self.outbox.push(Answer::Ready(reply)),
+            Admission::Refuse(reason) => self.end(End::Refused(reason)),
+        }
     }
 
     fn grant(&mut self, permit: MemoryPermit) {
@@ -368,6 +431,7 @@ impl Running<'_> {
         self.call.is_some()
             || self.barrier.is_some()
             || self.claim.is_some()
+            || self.muted.is_some()
             || (self.outbox.in_flight() > 0 && self.outbox.is_sent())
     }
 

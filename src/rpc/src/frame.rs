@@ -41,6 +41,20 @@ pub enum FrameError {
         /// The limit.
         max: usize,
     },
+    /// The start of a TLS record.
+    #[error("the other side uses TLS, but this side does not: check security.protocol and the port")]
+    Tls,
+}
+
+/// Checks the length field of a frame against the limit `max`.
+pub(crate) fn checked_len(field: i32, max: usize) -> Result<usize, FrameError> {
+    let len = usize::try_from(field).map_err(|_| FrameError::Negative(field))?;
+    match field.to_be_bytes() {
+        _ if len <= max => Ok(len),
+        // an alert or a handshake message, and the major version of every TLS
+        [0x15 | 0x16, 3, ..] => Err(FrameError::Tls),
+        _ => Err(FrameError::TooLong { len, max }),
+    }
 }
 
 /// A frame with claimed memory is received in this many parts, each with its own deadline.
@@ -60,9 +74,19 @@ pub struct FrameCutter {
 }
 
 /// Holds claimed memory until the bytes are dropped.
-struct Claimed {
+pub(crate) struct Claimed {
     bytes: Bytes,
     _permit: MemoryPermit,
+}
+
+impl Claimed {
+    /// `bytes`, which keep `permit` until their last slice is dropped.
+    pub(crate) fn wrap(bytes: Bytes, permit: Option<MemoryPermit>) -> Bytes {
+        match permit {
+            Some(permit) => Bytes::from_owner(Claimed { bytes, _permit: permit }),
+            None => bytes,
+        }
+    }
 }
 
 impl AsRef<[u8]> for Claimed {
@@ -98,10 +122,7 @@ impl FrameCutter {
         let frame = self.take(len);
         self.front = None;
         always!(frame.len() == len, "a frame has the length in its header");
-        Ok(Cut::Frame(match self.permit.take() {
-            Some(permit) => Bytes::from_owner(Claimed { bytes: frame, _permit: permit }),
-            None => frame,
-        }))
+        Ok(Cut::Frame(Claimed::wrap(frame, self.permit.take())))
     }
 
     /// Provides the memory for [`Cut::Claim`]. It is released with the last slice of the frame.
@@ -196,12 +217,7 @@ impl FrameCutter {
 
     fn front_len(&mut self) -> Result<Option<usize>, FrameError> {
         if self.front.is_none() && self.buffer.len() >= PREFIX {
-            let claimed = (&self.buffer[..PREFIX]).get_i32();
-            let len = usize::try_from(claimed).map_err(|_| FrameError::Negative(claimed))?;
-            if len > self.max_frame {
-                return Err(FrameError::TooLong { len, max: self.max_frame });
-            }
-            self.front = Some(len);
+            self.front = Some(checked_len((&self.buffer[..PREFIX]).get_i32(), self.max_frame)?);
         }
         Ok(self.front)
     }

@@ -10,17 +10,21 @@
 //! 3. A running outer future is never dropped, neither because of a disconnect, nor a malformed frame after
 //!    it, nor [`Server::stop`]. Reply futures only wait, and are dropped with their connection.
 //! 4. A client can only affect its own connection: every length, count and wait has a limit in [`Limits`].
+//! 5. On a listener with TLS or SASL ([`ListenerSecurity`]), the service gets nothing but ApiVersions from a
+//!    client that has not authenticated, and nothing from one whose session has expired.
 //!
 //! One task runs a connection. It reads, calls the service, waits and writes by polling, so a request needs
 //! no spawn, channel, timer or thread switch. Small requests share one read, and ready replies share one
 //! vectored write. This crate does not know the meaning of requests.
 
 mod admission;
+mod authentication;
 mod client;
 mod connection;
 mod frame;
 mod limits;
 mod log_limiter;
+mod off_lane;
 mod open_connections;
 mod outbox;
 mod quotas;
@@ -28,12 +32,14 @@ mod reply;
 mod server;
 mod service;
 
+pub use authentication::{ListenerSecurity, SaslListener};
 pub use client::{
-    FetchSession, Pending, RpcClient, RpcConfig, RpcError, SessionRequest, Versions, forgotten_topics,
+    ClientSecurity, FetchSession, Pending, RpcClient, RpcConfig, RpcError, SecurityError, SessionRequest,
+    Versions, forgotten_topics,
 };
 pub use frame::{Cut, FrameCutter, FrameError};
 pub use limits::{Limits, MemoryPermit, RequestMemory};
 pub use quotas::{ConnectionLimits, ConnectionQuotas};
 pub use reply::{Call, FileRange, Reply, ReplyFuture, Response, ResponsePiece, Ticket};
-pub use server::{Server, serve};
-pub use service::{ConnectionInfo, Request, Service};
+pub use server::{Server, serve, serve_secured};
+pub use service::{ConnectionInfo, Mute, Request, Service};

@@ -5,25 +5,33 @@ use std::time::Duration;
 use milena_runtime::{Runtime, Shared};
 use milena_types::Instant;
 
-/// The minimum time between two lines. The next line has the number of suppressed ones.
+/// The time in which only a few lines are logged. The next line has the number of suppressed ones.
 const INTERVAL: Duration = Duration::from_secs(10);
 
 /// Decides whether a line is logged. Clones share the limit.
 #[derive(Clone)]
 pub(crate) struct LogLimiter {
     runtime: Runtime,
+    lines: u32,
     state: Shared<State>,
 }
 
 #[derive(Default)]
 struct State {
-    last: Option<Instant>,
+    /// The start of the current interval, and the number of lines in it.
+    interval: Option<(Instant, u32)>,
     suppressed: u64,
 }
 
 impl LogLimiter {
+    /// Allows one line in each interval.
     pub(crate) fn new(runtime: &Runtime) -> LogLimiter {
-        LogLimiter { runtime: runtime.clone(), state: runtime.shared(State::default()) }
+        LogLimiter::with_lines(runtime, 1)
+    }
+
+    /// Allows `lines` lines in each interval.
+    pub(crate) fn with_lines(runtime: &Runtime, lines: u32) -> LogLimiter {
+        LogLimiter { runtime: runtime.clone(), lines, state: runtime.shared(State::default()) }
     }
 
     /// Calls `log` with the number of suppressed lines, or suppresses this one.
@@ -32,11 +40,13 @@ impl LogLimiter {
         let suppressed = self
             .state
             .with(|state| {
-                if state.last.is_some_and(|last| now.since(last) < INTERVAL) {
+                let current = state.interval.filter(|(start, _)| now.since(*start) < INTERVAL);
+                let (start, logged) = current.unwrap_or((now, 0));
+                if logged >= self.lines {
                     state.suppressed += 1;
                     return None;
                 }
-                state.last = Some(now);
+                state.interval = Some((start, logged + 1));
                 Some(std::mem::take(&mut state.suppressed))
             })
             .await;

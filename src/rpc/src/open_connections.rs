@@ -1,5 +1,5 @@
-//! Finds the connection that has been idle for the longest time, so that it can be closed when a new
-//! connection needs its place.
+//! Finds the connection to close when a new one needs its place: the oldest whose client has not authenticated,
+//! or else the one that has been idle for the longest time.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,11 +12,23 @@ use crate::limits::Latch;
 /// A connection that stops in the middle of a request or a reply counts as active for this long.
 const PARTIAL_GRACE: Duration = Duration::from_secs(10);
 
+/// For this time, a connection of a protected listener may authenticate without being replaced by one of another
+/// listener. Otherwise clients could keep brokers apart.
+const PROTECTED_LOGIN: Duration = Duration::from_secs(1);
+
 /// The open connections of several listeners.
 #[derive(Clone)]
 pub(crate) struct OpenConnections {
     runtime: Runtime,
     open: Shared<BTreeMap<ConnectionId, OpenConnection>>,
+    /// The connections that are not authenticated yet, by listener, oldest first.
+    logins: Shared<BTreeMap<u16, BTreeMap<u64, Login>>>,
+}
+
+struct Login {
+    since: Instant,
+    is_protected: bool,
+    must_end: Latch,
 }
 
 /// Identifies a connection by its listener and its number there.
@@ -64,7 +76,40 @@ pub(crate) struct Idle {
 
 impl OpenConnections {
     pub(crate) fn new(runtime: &Runtime) -> OpenConnections {
-        OpenConnections { runtime: runtime.clone(), open: runtime.shared(BTreeMap::new()) }
+        let (open, logins) = (runtime.shared(BTreeMap::new()), runtime.shared(BTreeMap::new()));
+        OpenConnections { runtime: runtime.clone(), open, logins }
+    }
+
+    /// Notes that the client of `connection` has yet to authenticate.
+    pub(crate) fn begin_login(&self, id: ConnectionId, connection: &OpenConnection) {
+        let (since, must_end) = (self.runtime.clock.now(), connection.must_end.clone());
+        let login = Login { since, is_protected: id.is_protected, must_end };
+        self.logins.with_now(|logins| logins.entry(id.listener).or_default().insert(id.id, login));
+    }
+
+    /// Notes that the authentication has succeeded or failed.
+    pub(crate) fn end_login(&self, id: ConnectionId) {
+        self.logins.with_now(|logins| logins.get_mut(&id.listener)?.remove(&id.id));
+    }
+
+    /// Ends the oldest connection that is not authenticated, on one listener or (`None`) on any. Returns whether
+    /// there was one.
+    pub(crate) fn end_oldest_login(&self, listener: Option<u16>) -> bool {
+        let oldest = self.logins.with_now(|logins| {
+            let candidate = |(number, logins): (&u16, &BTreeMap<u64, Login>)| {
+                let (_, first) = logins.first_key_value()?;
+                let may_end = match listener {
+                    Some(listener) => listener == *number,
+                    None => {
+                        !first.is_protected || self.runtime.clock.now().since(first.since) >= PROTECTED_LOGIN
+                    }
+                };
+                may_end.then_some((first.since, *number))
+            };
+            let (_, number) = logins.iter().filter_map(candidate).min()?;
+            logins.get_mut(&number)?.pop_first()
+        });
+        oldest.inspect(|(_, login)| login.must_end.set()).is_some()
     }
 
     pub(crate) async fn add(&self, id: ConnectionId) -> OpenConnection {

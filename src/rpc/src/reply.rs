@@ -46,6 +46,14 @@ impl Call {
     pub fn pipelined(reply: ReplyFuture) -> Call {
         Call { answer: Answer::Waiting(reply), barrier: false }
     }
+
+    /// Wraps the future of the reply. A ready reply becomes a barrier; other calls keep their kind.
+    pub fn map_reply(self, wrap: impl FnOnce(ReplyFuture) -> ReplyFuture) -> Call {
+        match self.answer {
+            Answer::Ready(reply) => Call::barrier(wrap(reply.ready())),
+            Answer::Waiting(reply) => Call { answer: Answer::Waiting(wrap(reply)), barrier: self.barrier },
+        }
+    }
 }
 
 impl From<Reply> for Call {

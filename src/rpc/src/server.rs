@@ -7,14 +7,16 @@ use std::time::Duration;
 use milena_probe::{always, sometimes};
 use milena_runtime::sync::{OwnedSemaphorePermit, Semaphore};
 use milena_runtime::{Connection, Listener, Runtime, Task};
+use milena_security::Identity;
 use milena_types::Instant;
 
-use crate::connection::{self, End};
+use crate::authentication::Authenticator;
+use crate::connection::{self, End, Established};
 use crate::limits::Latch;
 use crate::log_limiter::LogLimiter;
-use crate::open_connections::{ConnectionId, Scope};
+use crate::open_connections::{ConnectionId, OpenConnection, Scope};
 use crate::quotas::{Full, Pace, QuotaPermit};
-use crate::{ConnectionInfo, ConnectionLimits, ConnectionQuotas, Limits, Service};
+use crate::{ConnectionInfo, ConnectionLimits, ConnectionQuotas, Limits, ListenerSecurity, Mute, Service};
 
 /// The pause after a failed accept, for example because there are no file descriptors left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -22,6 +24,9 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// How long to wait for the replaced connection to end. It is idle, so it ends quickly unless a request has
 /// just arrived.
 const REPLACE_TIMEOUT: Duration = Duration::from_millis(100);
+
+/// How many connections above the rate of their address are kept for a while. Further ones are closed at once.
+const DELAYED_MAX: usize = 1000;
 
 /// A running server. It continues if this is dropped; [`Server::stop`] ends it.
 pub struct Server {
@@ -47,6 +52,19 @@ pub fn serve(
     service: Arc<dyn Service>,
     limits: Limits,
 ) -> Server {
+    serve_secured(runtime, name, listener, service, limits, ListenerSecurity::default())
+}
+
+/// Like [`serve`], with TLS, SASL or both. At a limit of connections, the oldest one whose client has not
+/// authenticated is replaced first.
+pub fn serve_secured(
+    runtime: &Runtime,
+    name: &str,
+    listener: Box<dyn Listener>,
+    service: Arc<dyn Service>,
+    limits: Limits,
+    security: ListenerSecurity,
+) -> Server {
     always!(limits.max_in_flight_per_connection > 0, "the limit of requests in flight is at least 1");
     let max_connections = u32::try_from(limits.max_connections).unwrap_or(u32::MAX);
     let (local, stop) = (listener.local_addr(), Latch::new());
@@ -59,8 +77,10 @@ pub fn serve(
         runtime: runtime.clone(),
         name: name.to_owned(),
         service,
+        authenticator: Authenticator::new(runtime, security),
         stop: stop.clone(),
         slots: slots.clone(),
+        delayed: Arc::new(Semaphore::new(DELAYED_MAX)),
         refusals: LogLimiter::new(runtime),
         full: LogLimiter::new(runtime),
         listener: quotas.add_listener(),
@@ -114,9 +134,12 @@ struct Acceptor {
     runtime: Runtime,
     name: String,
     service: Arc<dyn Service>,
+    /// `None` on a plaintext listener.
+    authenticator: Option<Arc<Authenticator>>,
     limits: Limits,
     stop: Latch,
     slots: Arc<Semaphore>,
+    delayed: Arc<Semaphore>,
     refusals: LogLimiter,
     full: LogLimiter,
     quotas: ConnectionQuotas,
@@ -152,6 +175,10 @@ impl Acceptor {
                     continue;
                 }
             };
+            if let Err(delay) = self.service.admits(connection.peer.ip()) {
+                self.close_later(connection, delay).await;
+                continue;
+            }
             let wait = self.wait();
             if !wait.is_zero() {
                 milena_runtime::select! {
@@ -161,6 +188,23 @@ impl Acceptor {
             }
             self.admit(connection).await;
         }
+    }
+
+    /// Closes a connection after `delay`, so that its client does not try again at once.
+    async fn close_later(&self, connection: Connection, delay: Duration) {
+        let (listener, peer) = (&self.name, connection.peer);
+        let reason = "its address exceeds its connection_creation_rate";
+        let log = |suppressed| tracing::warn!(listener, %peer, suppressed, "connection rejected: {reason}");
+        self.full.log(log).await;
+        let Ok(place) = self.delayed.clone().try_acquire_owned() else { return };
+        let (stopped, passed) = (self.stop.wait(), self.runtime.sleep(delay));
+        self.runtime.spawn(self.limits.lane, "rpc-delayed-close", async move {
+            milena_runtime::select! {
+                () = stopped => {}
+                () = passed => {}
+            }
+            drop((connection, place));
+        });
     }
 
     /// How long to delay a new connection, because of the rate limit of this listener or of all unprotected
@@ -182,9 +226,8 @@ impl Acceptor {
             Err(Full::Node(max)) => self.replace_connection(address, max).await?,
             entered => entered?,
         };
-        if is_protected && self.quotas.is_exceeded() {
-            // if no connection is idle, the limit stays exceeded for a while
-            let _ = self.quotas.end_idlest(Duration::ZERO).await;
+        if is_protected && self.authenticator.is_none() {
+            make_room(&self.quotas).await;
         }
         Ok((place, slot))
     }
@@ -194,13 +237,16 @@ impl Acceptor {
         if let Ok(slot) = self.slots.clone().try_acquire_owned() {
             return Some(slot);
         }
-        if self.runtime.clock.now() < self.full_until {
-            return None;
-        }
-        let own = Scope::Listener(self.listener);
-        if let Err(until) = self.quotas.connections.end_idlest(own, self.limits.replace_idle_after).await {
-            self.full_until = until;
-            return None;
+        let connections = &self.quotas.connections;
+        if !connections.end_oldest_login(Some(self.listener)) {
+            if self.runtime.clock.now() < self.full_until {
+                return None;
+            }
+            let own = Scope::Listener(self.listener);
+            if let Err(until) = connections.end_idlest(own, self.limits.replace_idle_after).await {
+                self.full_until = until;
+                return None;
+            }
         }
         sometimes!("an idle connection was replaced by a new one");
         self.log_replacement(Full::Listener(self.limits.max_connections)).await;
@@ -212,12 +258,14 @@ impl Acceptor {
 
     /// The place of an idle connection of any unprotected listener, after the node's limit `max` is reached.
     async fn replace_connection(&mut self, address: IpAddr, max: usize) -> Result<QuotaPermit, Full> {
-        if self.runtime.clock.now() < self.node_full_until {
-            return Err(Full::Node(max));
-        }
-        if let Err(until) = self.quotas.end_idlest(self.limits.replace_idle_after).await {
-            self.node_full_until = until;
-            return Err(Full::Node(max));
+        if !self.quotas.connections.end_oldest_login(None) {
+            if self.runtime.clock.now() < self.node_full_until {
+                return Err(Full::Node(max));
+            }
+            if let Err(until) = self.quotas.end_idlest(self.limits.replace_idle_after).await {
+                self.node_full_until = until;
+                return Err(Full::Node(max));
+            }
         }
         self.log_replacement(Full::Node(max)).await;
         let mut late = self.runtime.sleep(REPLACE_TIMEOUT);
@@ -242,7 +290,7 @@ impl Acceptor {
                 tracing::warn!(
                     listener = name,
                     suppressed,
-                    "{full}: an idle connection is replaced by a new one"
+                    "{full}: an idle or unauthenticated connection is replaced by a new one"
                 )
             })
             .await;
@@ -262,39 +310,105 @@ impl Acceptor {
             }
         };
         self.accepted += 1;
-        let info = Arc::new(ConnectionInfo {
+        let id = ConnectionId {
+            listener: self.listener,
+            is_protected: self.limits.is_protected,
             id: self.accepted,
-            peer: connection.peer,
-            local: connection.local,
-            security: connection.security,
+        };
+        let open = self.quotas.connections.add(id).await;
+        if self.authenticator.is_some() {
+            self.quotas.connections.begin_login(id, &open);
+        }
+        let accepted = Accepted {
+            runtime: self.runtime.clone(),
             listener: self.name.clone(),
-        });
-        let (lane, runtime) = (self.limits.lane, self.runtime.clone());
-        let halves = (connection.read, connection.write);
-        let (service, limits) = (self.service.clone(), self.limits.clone());
-        let (stop, refusals) = (self.stop.clone(), self.refusals.clone());
-        let id =
-            ConnectionId { listener: self.listener, is_protected: self.limits.is_protected, id: info.id };
-        let (connections, open) = (self.quotas.connections.clone(), self.quotas.connections.add(id).await);
-        self.runtime.spawn(lane, "rpc-connection", async move {
-            tracing::debug!(listener = info.listener, peer = %info.peer, id = info.id, "connection opened");
-            service.connected(&info);
-            let end =
-                connection::run(runtime, halves, info.clone(), service.clone(), limits, stop, open).await;
-            service.disconnected(&info);
-            connections.remove(id).await;
-            report(&info, end, refusals).await;
+            service: self.service.clone(),
+            authenticator: self.authenticator.clone(),
+            limits: self.limits.clone(),
+            stop: self.stop.clone(),
+            refusals: self.refusals.clone(),
+            quotas: self.quotas.clone(),
+            id,
+        };
+        self.runtime.spawn(self.limits.lane, "rpc-connection", async move {
+            accepted.run(connection, open).await;
             drop(place);
         });
+    }
+}
+
+/// A protected listener may exceed the node's limit. Ends a connection of another listener if it did.
+async fn make_room(quotas: &ConnectionQuotas) {
+    if quotas.is_exceeded() && !quotas.connections.end_oldest_login(None) {
+        // if no connection is idle, the limit stays exceeded for a while
+        let _ = quotas.end_idlest(Duration::ZERO).await;
+    }
+}
+
+/// What the task of a connection needs of its listener.
+struct Accepted {
+    runtime: Runtime,
+    listener: String,
+    service: Arc<dyn Service>,
+    authenticator: Option<Arc<Authenticator>>,
+    limits: Limits,
+    stop: Latch,
+    refusals: LogLimiter,
+    quotas: ConnectionQuotas,
+    id: ConnectionId,
+}
+
+impl Accepted {
+    async fn run(self, connection: Connection, open: OpenConnection) {
+        tracing::debug!(listener = self.listener, peer = %connection.peer, id = self.id.id, "connection opened");
+        let Some(established) = self.establish(connection, &open).await else {
+            return self.quotas.connections.remove(self.id).await;
+        };
+        let Accepted { runtime, service, limits, stop, refusals, quotas, id, .. } = self;
+        let info = established.info.clone();
+        service.connected(&info);
+        let end = connection::run(runtime, established, service.clone(), limits, stop, open).await;
+        service.disconnected(&info);
+        quotas.connections.remove(id).await;
+        report(&info, end, refusals).await;
+    }
+
+    /// Authenticates the client if the listener requires that. `None` if it fails.
+    async fn establish(&self, connection: Connection, open: &OpenConnection) -> Option<Established> {
+        let info = ConnectionInfo {
+            id: self.id.id,
+            peer: connection.peer,
+            local: connection.local,
+            security: connection.security.clone(),
+            listener: self.listener.clone(),
+            identity: Identity::anonymous(),
+            is_authenticated: true,
+            mute: Mute::default(),
+        };
+        let Some(authenticator) = &self.authenticator else {
+            let Connection { read, write, .. } = connection;
+            return Some(Established { read, write, info: Arc::new(info), session: None });
+        };
+        let established = milena_runtime::select! {
+            () = open.must_end() => None,
+            // boxed, so that the task does not keep its memory after the login
+            established = Box::pin(authenticator.authenticate(connection, info, &*self.service)) => established,
+        };
+        self.quotas.connections.end_login(self.id);
+        // only now, so that anonymous connections to a protected listener cannot disconnect clients
+        if established.is_some() && self.limits.is_protected {
+            make_room(&self.quotas).await;
+        }
+        established
     }
 }
 
 async fn report(info: &ConnectionInfo, end: End, refusals: LogLimiter) {
     let (listener, peer, id) = (&info.listener, info.peer, info.id);
     tracing::debug!(listener, %peer, id, "connection closed: {end}");
-    if let End::Refused(reason) = &end {
+    if matches!(end, End::Refused(_) | End::Expired) {
         refusals
-            .log(|suppressed| tracing::warn!(listener, %peer, suppressed, "connection closed: {reason}"))
+            .log(|suppressed| tracing::warn!(listener, %peer, suppressed, "connection closed: {end}"))
             .await;
     }
 }

@@ -1,11 +1,15 @@
 //! The interface between a server and its request handlers.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use bytes::Bytes;
 use milena_runtime::{BoxFuture, ConnectionSecurity};
+use milena_security::Identity;
+use milena_types::Instant;
 use milena_wire::{ApiKey, DecodeError, Str};
 
 use crate::{Call, Ticket};
@@ -25,7 +29,13 @@ pub trait Service: Send + Sync + 'static {
     /// [`Ticket`] to remember what the reply needs.
     fn call<'a>(&'a self, request: Request) -> BoxFuture<'a, Call>;
 
-    /// A connection was opened.
+    /// Whether `peer` may open a connection now: Kafka's `connection_creation_rate`. If not, the connection is
+    /// left unread for the returned time, and then closed.
+    fn admits(&self, _peer: IpAddr) -> Result<(), Duration> {
+        Ok(())
+    }
+
+    /// A connection was opened, and its client has authenticated if the listener requires that.
     fn connected(&self, _connection: &Arc<ConnectionInfo>) {}
 
     /// A connection has ended, and nothing of it runs any more.
@@ -33,7 +43,7 @@ pub trait Service: Send + Sync + 'static {
 }
 
 /// The connection of a request.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct ConnectionInfo {
     /// The number of the connection on its listener, from 1.
     pub id: u64,
@@ -45,6 +55,38 @@ pub struct ConnectionInfo {
     pub security: ConnectionSecurity,
     /// The name of the listener.
     pub listener: String,
+    /// The client's identity: `User:ANONYMOUS` without SASL and without a client certificate.
+    pub identity: Identity,
+    /// False only for ApiVersions before SASL authentication. The handler must have no side effects then: it may
+    /// be dropped.
+    pub is_authenticated: bool,
+    /// Set by [`ConnectionInfo::mute_until`].
+    pub mute: Mute,
+}
+
+impl ConnectionInfo {
+    /// The same connection with another identity.
+    pub fn with_identity(&self, identity: Identity) -> ConnectionInfo {
+        ConnectionInfo { identity, ..self.clone() }
+    }
+
+    /// Starts no further request of this connection before `until`: Kafka's throttling. Replies are still sent.
+    /// Call it from the handler or from its reply future. Of several times, the latest counts.
+    pub fn mute_until(&self, until: Instant) {
+        self.mute.0.fetch_max(until.0, Ordering::Relaxed);
+    }
+}
+
+/// The time until which a connection is to be muted. The default is not muted. Clones share the time.
+#[derive(Clone, Debug, Default)]
+pub struct Mute(Arc<AtomicU64>);
+
+impl Mute {
+    /// Returns the time if one was set since the last call.
+    pub(crate) fn take(&self) -> Option<Instant> {
+        // almost always there is none, and a load is cheaper than a swap
+        (self.0.load(Ordering::Relaxed) != 0).then(|| Instant(self.0.swap(0, Ordering::Relaxed)))
+    }
 }
 
 /// A request with a decoded header and a supported version.

@@ -4,5 +4,9 @@
 
 mod client;
 mod connection_limits;
+mod sasl_server;
+mod secure_client;
+mod secured;
 mod server;
 mod support;
+mod throttling;

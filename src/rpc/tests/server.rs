@@ -222,7 +222,7 @@ fn produce_is_pipelined_and_replies_keep_the_order_of_requests() {
     assert_eq!(test.called(), [1, 2, 3], "a request starts when the previous one is sequenced");
     test.script.answer(3);
     test.script.answer(2);
-    assert_eq!(test.replies(&side), [], "the first reply is not ready");
+    assert_eq!(test.replies(&side), [0; 0], "the first reply is not ready");
     test.script.answer(1);
     assert_eq!(test.replies(&side), [1, 2, 3]);
     assert_eq!(side.writes(), 1, "ready replies are sent in one write");
@@ -236,7 +236,7 @@ fn the_next_request_waits_for_the_reply_of_other_apis() {
     assert_eq!(test.called(), [1, 2]);
     test.script.sequence(2);
     assert_eq!(test.called(), [1, 2, 3]);
-    assert_eq!(test.replies(&side), [], "the reply to produce 1 comes first");
+    assert_eq!(test.replies(&side), [0; 0], "the reply to produce 1 comes first");
     test.script.answer(1);
     assert_eq!(test.replies(&side), [1, 2]);
 }
@@ -295,7 +295,7 @@ fn invalid_data_closes_only_its_own_connection() {
         let (_open, side) = test.connect();
         test.push(&side, &bytes);
         assert!(test.is_closed(&side), "{what}");
-        assert_eq!(test.replies(&side), [], "{what}");
+        assert_eq!(test.replies(&side), [0; 0], "{what}");
     }
     test.push(&other, &api_versions(5));
     assert_eq!(test.replies(&other), [5]);
@@ -338,7 +338,7 @@ fn a_reply_may_close_the_connection_after_all_earlier_ones() {
     let last = undecodable.len() - 1;
     undecodable[last] = 9;
     test.push(&side, &[produce(1, -1, 10), undecodable, produce(3, -1, 10)].concat());
-    assert_eq!(test.replies(&side), []);
+    assert_eq!(test.replies(&side), [0; 0]);
     test.script.answer(1);
     assert_eq!(test.replies(&side), [1]);
     assert!(test.is_closed(&side));
@@ -441,7 +441,7 @@ fn the_memory_of_a_body_is_released_when_it_is_dropped() {
         64 * 1024,
         "the request is sequenced and the handler has dropped the body"
     );
-    assert_eq!(test.replies(&side), []);
+    assert_eq!(test.replies(&side), [0; 0]);
 }
 
 #[test]
@@ -608,7 +608,7 @@ fn a_barrier_holds_back_the_next_request_until_its_reply_is_ready() {
     assert_eq!(test.called(), [1, 2]);
     test.script.answer(2);
     assert_eq!(test.called(), [1, 2, 3], "its reply is ready, although an earlier one is not");
-    assert_eq!(test.replies(&side), []);
+    assert_eq!(test.replies(&side), [0; 0]);
     test.script.answer(1);
     assert_eq!(test.replies(&side), [1, 2, 3]);
 }
@@ -708,7 +708,7 @@ fn no_reply_follows_one_that_closes_the_connection() {
     test.script.answer(1);
     assert_eq!(test.replies(&side), [1]);
     test.script.sequence(3);
-    assert_eq!(test.replies(&side), [], "a client would take it for the reply to request 2");
+    assert_eq!(test.replies(&side), [0; 0], "a client would take it for the reply to request 2");
     assert!(test.is_closed(&side));
 }
 
@@ -727,7 +727,7 @@ fn a_stalled_request_is_closed_and_its_memory_released() {
         test.push(&slow, &frame[20_000 + 8_000 * at..][..8_000]);
     }
     assert!(!test.is_closed(&slow), "it makes progress");
-    assert_eq!(test.called(), []);
+    assert_eq!(test.called(), [0; 0]);
     test.world.advance(Duration::from_secs(29));
     assert!(!test.is_closed(&slow));
     test.world.advance(Duration::from_secs(1));

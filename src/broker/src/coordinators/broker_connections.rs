@@ -91,6 +91,7 @@ impl BrokerConnections {
         let config = RpcConfig {
             connect_timeout: server.replication.socket_timeout,
             request_timeout: server.request_timeout,
+            security: self.config.inter_broker.clone(),
             ..RpcConfig::new(&format!("broker-{}-{}", server.node_id, self.purpose))
         };
         let client = RpcClient::connect_with(&self.runtime, &endpoint.host, endpoint.port, &config).await?;

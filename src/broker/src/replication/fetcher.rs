@@ -247,6 +247,7 @@ impl Fetcher {
             // the leader may wait for records before it answers
             request_timeout: server.replication.socket_timeout + server.replication.fetch_wait_max,
             lane: Lane::Data,
+            security: self.context.config.inter_broker.clone(),
             ..RpcConfig::new(&format!("broker-{}-fetcher", server.node_id))
         };
         let runtime = &self.context.runtime;

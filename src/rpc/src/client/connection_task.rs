@@ -1,5 +1,8 @@
 //! The task that runs a client's connection. It sends queued requests in order, batched, and delivers replies
 //! in the order of their requests. It ends when the last handle is dropped and no reply is expected any more.
+//!
+//! When a SASL session is due for renewal, the next request is held back while the task logs in again. Earlier
+//! requests stay in flight and get their replies first.
 
 use std::collections::VecDeque;
 use std::pin::pin;
@@ -7,15 +10,16 @@ use std::task::{Context, Poll};
 
 use bytes::{Buf, BufMut, Bytes};
 use milena_probe::{always, sometimes};
-use milena_runtime::io::AsyncReadExt;
+use milena_runtime::io::{self, AsyncReadExt};
 use milena_runtime::sync::{mpsc, oneshot};
 use milena_runtime::{BoxFuture, Connection, ReadHalf, Runtime, Shared, WriteHalf};
 use milena_types::Instant;
 
-use super::{RpcConfig, RpcError, State};
+use super::login::Renewal;
+use super::{RpcClient, RpcConfig, RpcError, State};
 use crate::outbox::Outbox;
 use crate::reply::Answer;
-use crate::{Cut, FrameCutter, Reply, Response, ResponsePiece};
+use crate::{Cut, FrameCutter, FrameError, Reply, Response, ResponsePiece};
 
 /// A queued request.
 pub(super) struct Outgoing {
@@ -38,6 +42,17 @@ struct Waiting {
     reply: oneshot::Sender<Bytes>,
 }
 
+/// A re-authentication that is under way.
+struct Renewing<'r> {
+    /// The request that waits for it.
+    held: Outgoing,
+    /// The requests of `login`.
+    queue: mpsc::Receiver<Outgoing>,
+    login: BoxFuture<'r, Result<Option<Renewal>, RpcError>>,
+    /// Why `login` has failed. The connection ends when the earlier requests are complete.
+    failure: Option<RpcError>,
+}
+
 /// Runs `connection` until it breaks or is no longer needed. The reason is stored in `state` before the
 /// channels of waiting callers close, so that they can read it.
 pub(super) async fn run(
@@ -57,6 +72,9 @@ pub(super) async fn run(
         waiting: VecDeque::new(),
         unanswered: Vec::new(),
         timer: None,
+        renewing: None,
+        is_in_use: false,
+        state: &state,
         runtime: &runtime,
         config: &config,
     };
@@ -70,6 +88,7 @@ pub(super) async fn run(
 struct ConnectionTask<'r> {
     runtime: &'r Runtime,
     config: &'r RpcConfig,
+    state: &'r Shared<State>,
     read: Box<dyn ReadHalf>,
     write: Box<dyn WriteHalf>,
     /// `None` after the last handle was dropped.
@@ -81,17 +100,20 @@ struct ConnectionTask<'r> {
     unanswered: Vec<(Instant, oneshot::Sender<()>)>,
     /// A single timer for the deadline of the oldest request.
     timer: Option<BoxFuture<'static, ()>>,
+    renewing: Option<Renewing<'r>>,
+    /// Whether the server has answered a request after the connection was established.
+    is_in_use: bool,
 }
 
 impl ConnectionTask<'_> {
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), RpcError>> {
         loop {
             let mut progress = self.poll_queue(cx);
-            progress |= self.poll_send(cx)?;
-            progress |= self.poll_receive(cx)?;
+            progress |= self.poll_renewal(cx)?;
+            progress |= self.poll_send(cx).map_err(|error| self.alert(cx).unwrap_or(error))?;
+            progress |= self.poll_receive(cx).map_err(|error| self.refusal(cx).unwrap_or(error))?;
             progress |= self.poll_timer(cx)?;
-            let done = self.queue.is_none() && self.waiting.is_empty() && self.outbox.is_empty();
-            if done {
+            if self.queue.is_none() && self.waiting.is_empty() && self.outbox.is_empty() {
                 return Poll::Ready(Ok(()));
             }
             if !progress {
@@ -104,17 +126,79 @@ impl ConnectionTask<'_> {
     fn poll_queue(&mut self, cx: &mut Context<'_>) -> bool {
         let mut progress = false;
         while let Some(queue) = &mut self.queue {
-            if self.waiting.len() + self.unanswered.len() >= self.config.max_in_flight.max(1) {
+            let in_flight = self.waiting.len() + self.unanswered.len();
+            if in_flight >= self.config.max_in_flight.max(1) || self.renewing.is_some() {
                 break;
             }
             match queue.poll_recv(cx) {
-                Poll::Ready(Some(request)) => self.take(request),
+                Poll::Ready(Some(request)) => match self.due_renewal() {
+                    Some(renewal) => self.renew(renewal, request),
+                    None => self.take(request),
+                },
                 Poll::Ready(None) => self.queue = None,
                 Poll::Pending => break,
             }
             progress = true;
         }
         progress
+    }
+
+    fn due_renewal(&self) -> Option<Renewal> {
+        self.config.security.sasl.as_ref()?;
+        self.state.with_now(|state| state.renewal.take_if(|renewal| renewal.due <= self.runtime.clock.now()))
+    }
+
+    fn renew(&mut self, renewal: Renewal, held: Outgoing) {
+        let (sender, queue) = mpsc::channel(1);
+        let client = RpcClient {
+            queue: sender,
+            state: self.state.clone(),
+            versions: renewal.versions.clone(),
+            client_id: self.config.client_id.as_str().into(),
+        };
+        // the login may wait for earlier requests, and for a token
+        let (runtime, patience) =
+            (self.runtime, self.config.request_timeout.saturating_add(self.config.connect_timeout));
+        let login = Box::pin(async move {
+            let renewed = runtime.timeout(patience, renewal.run(runtime, &client)).await;
+            renewed.unwrap_or_else(|_| Err(RpcError::TimedOut { what: "authenticating again".to_owned() }))
+        });
+        self.renewing = Some(Renewing { held, queue, login, failure: None });
+    }
+
+    fn poll_renewal(&mut self, cx: &mut Context<'_>) -> Result<bool, RpcError> {
+        let Some(renewing) = &mut self.renewing else { return Ok(false) };
+        if let Some(failure) = &renewing.failure {
+            let is_drained = self.waiting.is_empty() && self.unanswered.is_empty();
+            return if is_drained { Err(failure.clone()) } else { Ok(false) };
+        }
+        match renewing.login.as_mut().poll(cx) {
+            Poll::Ready(Ok(next)) => {
+                self.state.with_now(|state| state.renewal = next);
+                if let Some(renewing) = self.renewing.take() {
+                    self.take(renewing.held);
+                }
+            }
+            Poll::Ready(Err(failure)) => renewing.failure = Some(failure),
+            Poll::Pending => match renewing.queue.poll_recv(cx) {
+                Poll::Ready(Some(request)) => self.take(request),
+                _ => return Ok(false),
+            },
+        }
+        Ok(true)
+    }
+
+    /// A server closes the connection right after it has refused a re-authentication. The refusal is the reason.
+    fn refusal(&mut self, cx: &mut Context<'_>) -> Option<RpcError> {
+        let failure = self.poll_renewal(cx).err().or_else(|| self.renewing.take()?.failure)?;
+        (failure.is_authentication() && self.waiting.is_empty() && self.unanswered.is_empty())
+            .then_some(failure)
+    }
+
+    /// A write may fail because the server has refused the client's certificate. Its alert can still be read.
+    fn alert(&mut self, cx: &mut Context<'_>) -> Option<RpcError> {
+        self.config.security.tls.as_ref()?;
+        self.poll_receive(cx).err().filter(RpcError::is_authentication)
     }
 
     fn take(&mut self, request: Outgoing) {
@@ -153,7 +237,7 @@ impl ConnectionTask<'_> {
     fn poll_receive(&mut self, cx: &mut Context<'_>) -> Result<bool, RpcError> {
         let mut progress = false;
         loop {
-            match self.cutter.cut().map_err(|error| disconnected(&error))? {
+            match self.cutter.cut().map_err(|error| self.malformed(error))? {
                 Cut::Frame(frame) => {
                     self.answer(frame)?;
                     progress = true;
@@ -168,9 +252,9 @@ impl ConnectionTask<'_> {
                 return Ok(progress);
             };
             match read {
-                Ok(0) => return Err(disconnected(&"closed by the server")),
+                Ok(0) => return Err(self.closed()),
                 Ok(read) => self.cutter.was_read(offered, read),
-                Err(error) => return Err(disconnected(&error)),
+                Err(error) => return Err(self.broken(&error)),
             }
             progress = true;
         }
@@ -182,6 +266,7 @@ impl ConnectionTask<'_> {
         };
         match self.waiting.pop_front() {
             Some(waiting) if waiting.correlation_id == correlation_id => {
+                self.is_in_use = self.is_in_use || self.is_established();
                 // this fails only if the caller has stopped waiting
                 let _ = waiting.reply.send(frame);
                 Ok(())
@@ -193,6 +278,41 @@ impl ConnectionTask<'_> {
             None => Err(disconnected(&format!(
                 "received a reply with correlation id {correlation_id}, but no request is pending"
             ))),
+        }
+    }
+
+    fn is_established(&self) -> bool {
+        self.state.with_now(|state| state.is_established)
+    }
+
+    /// The server has closed the connection. A listener with SASL does that at the first request without a login.
+    fn closed(&self) -> RpcError {
+        let is_first = !self.is_in_use && !self.waiting.is_empty() && self.is_established();
+        disconnected(&match is_first && self.config.security.sasl.is_none() {
+            true => {
+                "closed by the server at the first request; if this port requires SASL, set security.protocol"
+            }
+            false => "closed by the server",
+        })
+    }
+
+    fn broken(&self, error: &io::Error) -> RpcError {
+        // with TLS 1.3, the server refuses a client's certificate after the client's part of the handshake
+        let is_refusal =
+            error.kind() == io::ErrorKind::PermissionDenied && self.config.security.tls.is_some();
+        match is_refusal && !self.is_established() {
+            true => RpcError::Authentication { reason: error.to_string() },
+            false => disconnected(error),
+        }
+    }
+
+    fn malformed(&self, error: FrameError) -> RpcError {
+        match error {
+            FrameError::Tls if !self.is_established() => RpcError::Authentication {
+                reason: "the server uses TLS on this port: set security.protocol to SSL or SASL_SSL"
+                    .to_owned(),
+            },
+            _ => disconnected(&error),
         }
     }
 

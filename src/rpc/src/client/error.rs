@@ -1,5 +1,5 @@
-//! The errors of a call. After any error except `Connect`, `Encode` and `Unsupported`, the request may have
-//! taken effect.
+//! The errors of a call. After any error except `Connect`, `Authentication`, `Encode` and `Unsupported`, the
+//! request may have taken effect.
 
 use milena_runtime::io;
 use milena_types::ErrorCode;
@@ -19,6 +19,13 @@ pub enum RpcError {
         reason: String,
         /// Whether the connection was refused, because no process listens on the port.
         refused: bool,
+    },
+    /// The credentials, the mechanism, a certificate or the security protocol is wrong. Another attempt with the
+    /// same settings fails in the same way. The request was not sent.
+    #[error("authentication failed: {reason}")]
+    Authentication {
+        /// What is wrong, without secrets.
+        reason: String,
     },
     /// The connection broke; the request may have taken effect.
     #[error("disconnected: {reason}")]
@@ -75,5 +82,11 @@ impl RpcError {
     /// Whether the request certainly had no effect.
     pub fn is_unsent(&self) -> bool {
         matches!(self, RpcError::Connect { .. } | RpcError::Unsupported { .. } | RpcError::Encode(_))
+            || self.is_authentication()
+    }
+
+    /// Whether authentication has failed. A client should report it instead of trying again.
+    pub fn is_authentication(&self) -> bool {
+        matches!(self, RpcError::Authentication { .. })
     }
 }

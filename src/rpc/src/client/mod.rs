@@ -4,6 +4,8 @@
 mod connection_task;
 mod error;
 mod fetch_session;
+mod login;
+mod security;
 mod versions;
 
 use std::fmt;
@@ -25,6 +27,8 @@ use milena_wire::{ApiKey, Piece, Request, Str, frame};
 use connection_task::{Expects, Outgoing};
 pub use error::RpcError;
 pub use fetch_session::{FetchSession, SessionRequest, forgotten_topics};
+use login::Renewal;
+pub use security::{ClientSecurity, SecurityError};
 pub use versions::Versions;
 
 /// The settings of a client connection.
@@ -32,7 +36,7 @@ pub use versions::Versions;
 pub struct RpcConfig {
     /// The client id, which the broker uses in its logs and quotas.
     pub client_id: String,
-    /// The timeout for connecting, including the negotiation of versions.
+    /// The timeout for connecting, including TLS, the negotiation of versions and SASL.
     pub connect_timeout: Duration,
     /// The timeout for a reply, and for sending a request that gets none. After it, the connection is closed,
     /// because replies arrive in order.
@@ -43,6 +47,8 @@ pub struct RpcConfig {
     pub max_in_flight: usize,
     /// The lane of the connection's task.
     pub lane: Lane,
+    /// TLS and SASL. A session that expires is renewed before the first request near its end.
+    pub security: ClientSecurity,
 }
 
 impl RpcConfig {
@@ -55,6 +61,7 @@ impl RpcConfig {
             max_frame_bytes: 256 * 1024 * 1024,
             max_in_flight: 64,
             lane: Lane::Data,
+            security: ClientSecurity::default(),
         }
     }
 }
@@ -73,6 +80,10 @@ struct State {
     next_correlation: i32,
     /// The reason why the connection is broken.
     broken: Option<RpcError>,
+    /// Whether the versions are negotiated, and the client has logged in if it uses SASL.
+    is_established: bool,
+    /// Set if the SASL session expires.
+    renewal: Option<Renewal>,
 }
 
 impl RpcClient {
@@ -86,7 +97,7 @@ impl RpcClient {
         RpcClient::connect_with(runtime, host, port, &RpcConfig::new(client_id)).await
     }
 
-    /// Connects to `host:port` and negotiates API versions.
+    /// Connects to `host:port`, negotiates API versions, and authenticates.
     pub async fn connect_with(
         runtime: &Runtime,
         host: &str,
@@ -95,9 +106,13 @@ impl RpcClient {
     ) -> Result<RpcClient, RpcError> {
         let connecting = async {
             let connected = runtime.network.connect(host, port).await;
-            let connection = connected.map_err(|error| RpcError::connect(host, port, &error))?;
+            let mut connection = connected.map_err(|error| RpcError::connect(host, port, &error))?;
+            if let Some(tls) = &config.security.tls {
+                connection = login::start_tls(runtime, tls, connection, host, port).await?;
+            }
             let (queue, requests) = mpsc::channel(config.max_in_flight.max(1));
-            let state = runtime.shared(State { next_correlation: 0, broken: None });
+            let state = State { next_correlation: 0, broken: None, is_established: false, renewal: None };
+            let state = runtime.shared(state);
             let task =
                 connection_task::run(runtime.clone(), connection, requests, state.clone(), config.clone());
             runtime.spawn(config.lane, "rpc-client", task);
@@ -105,6 +120,11 @@ impl RpcClient {
             let mut client =
                 RpcClient { queue, state, versions, client_id: config.client_id.as_str().into() };
             client.versions = Arc::new(client.negotiate().await?);
+            let renewal = match &config.security.sasl {
+                Some(sasl) => login::log_in(runtime, &client, sasl).await?,
+                None => None,
+            };
+            client.state.with_now(|state| (state.is_established, state.renewal) = (true, renewal));
             Ok(client)
         };
         // on a timeout only waits are dropped; the connection's task ends when `client` is dropped

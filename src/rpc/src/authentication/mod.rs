@@ -1,0 +1,206 @@
+//! Authenticates the clients of a listener: the TLS handshake, then SASL. Until both are done, a connection has
+//! a deadline, a few small requests, and no share of the node's memory for requests.
+
+mod audit;
+mod frames;
+mod login;
+mod session;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_runtime::sync::Semaphore;
+use milena_runtime::{Connection, Runtime, SecurityProtocol};
+use milena_security::sasl::{Credentials, SaslServer};
+use milena_security::{Identity, Principal};
+use milena_tls::{HandshakeError, TlsAcceptor};
+
+use crate::admission::{Admission, admit};
+use crate::connection::Established;
+use crate::reply::Answer;
+use crate::{ConnectionInfo, Reply, RequestMemory, Service, off_lane};
+use audit::{Audit, Rejection};
+use login::{Authenticated, Login, Step};
+pub(crate) use session::{Session, Verdict};
+
+/// The memory of one listener for SASL messages above [`login::SMALL_FRAME_BYTES`].
+const LOGIN_MEMORY_BYTES: u64 = 16 * 1024 * 1024;
+/// How many handshakes of one listener compute at the same time. Half of the cores are left to other work.
+const COMPUTING: std::ops::RangeInclusive<usize> = 1..=4;
+
+/// How a listener authenticates its clients. The default is `PLAINTEXT`.
+#[derive(Clone)]
+pub struct ListenerSecurity {
+    /// Set for `SSL` and `SASL_SSL`. It also maps the name in a client's certificate to a principal.
+    pub tls: Option<TlsAcceptor>,
+    /// Set for `SASL_PLAINTEXT` and `SASL_SSL`. The principal then comes from SASL, even with a client certificate.
+    pub sasl: Option<SaslListener>,
+    /// The pause before a failed SASL login is answered: Kafka's `connection.failed.authentication.delay.ms`.
+    pub failure_delay: Duration,
+    /// A connection whose client has not authenticated within this time is closed.
+    pub deadline: Duration,
+}
+
+impl Default for ListenerSecurity {
+    fn default() -> ListenerSecurity {
+        ListenerSecurity {
+            tls: None,
+            sasl: None,
+            failure_delay: Duration::from_millis(100),
+            deadline: Duration::from_secs(30),
+        }
+    }
+}
+
+/// The SASL side of a listener.
+#[derive(Clone)]
+pub struct SaslListener {
+    /// The mechanisms.
+    pub server: SaslServer,
+    /// The current SCRAM credentials and delegation tokens. It is called outside the lanes.
+    pub credentials: Arc<dyn Credentials>,
+    /// The maximum size of a request during a login in bytes: Kafka's `sasl.server.max.receive.size`.
+    pub max_receive_bytes: usize,
+    /// The longest session by the name of the mechanism: Kafka's `connections.max.reauth.ms`. Without an entry,
+    /// a session ends only when its token expires.
+    pub max_reauth: BTreeMap<String, Duration>,
+}
+
+/// The state that the connections of a listener with TLS or SASL share.
+pub(crate) struct Authenticator {
+    runtime: Runtime,
+    security: ListenerSecurity,
+    memory: RequestMemory,
+    computing: Arc<Semaphore>,
+    audit: Audit,
+}
+
+impl Authenticator {
+    /// `None` for `PLAINTEXT`.
+    pub(crate) fn new(runtime: &Runtime, security: ListenerSecurity) -> Option<Arc<Authenticator>> {
+        if security.tls.is_none() && security.sasl.is_none() {
+            return None;
+        }
+        let computing = (runtime.tasks.parallelism() / 2).clamp(*COMPUTING.start(), *COMPUTING.end());
+        Some(Arc::new(Authenticator {
+            runtime: runtime.clone(),
+            security,
+            memory: RequestMemory::new(LOGIN_MEMORY_BYTES),
+            computing: Arc::new(Semaphore::new(computing)),
+            audit: Audit::new(runtime),
+        }))
+    }
+
+    /// Authenticates the client of `connection`, or logs why not. It may be dropped at any time.
+    pub(crate) async fn authenticate(
+        self: &Arc<Self>,
+        connection: Connection,
+        mut info: ConnectionInfo,
+        service: &dyn Service,
+    ) -> Option<Established> {
+        info.is_authenticated = false;
+        info.security.protocol =
+            SecurityProtocol::of(self.security.tls.is_some(), self.security.sasl.is_some());
+        let info = Arc::new(info);
+        let deadline = self.security.deadline;
+        let rejection = match self.runtime.timeout(deadline, self.establish(connection, &info, service)).await
+        {
+            Ok(Ok(established)) => {
+                let principal = established.info.identity.principal.as_str();
+                tracing::debug!(listener = info.listener, id = info.id, principal, "authenticated");
+                return Some(established);
+            }
+            Ok(Err(rejection)) => rejection,
+            Err(_) => {
+                Rejection::Protocol(format!("it did not authenticate within {} s", deadline.as_secs_f64()))
+            }
+        };
+        self.audit.report(&info, &rejection).await;
+        None
+    }
+
+    async fn establish(
+        self: &Arc<Self>,
+        mut connection: Connection,
+        unauthenticated: &Arc<ConnectionInfo>,
+        service: &dyn Service,
+    ) -> Result<Established, Rejection> {
+        let mut info = unauthenticated.with_identity(Identity::anonymous());
+        if let Some(tls) = &self.security.tls {
+            connection = self.accept_tls(tls, connection).await?;
+            info.security.tls_identity = connection.security.tls_identity.clone();
+        }
+        let mut session = None;
+        if let Some(sasl) = &self.security.sasl {
+            let authenticated = self.log_in(sasl, &mut connection, unauthenticated, service).await?;
+            info.identity = authenticated.identity.clone();
+            session = Session::new(self, sasl, unauthenticated, authenticated);
+        } else if let (Some(tls), Some(name)) = (&self.security.tls, &info.security.tls_identity) {
+            let name = tls.principal_name(name).map_err(|error| Rejection::of_tls(&error))?;
+            info.identity = Identity::of(Principal::user(&name));
+        }
+        info.is_authenticated = true;
+        Ok(Established { read: connection.read, write: connection.write, info: Arc::new(info), session })
+    }
+
+    async fn accept_tls(&self, tls: &TlsAcceptor, connection: Connection) -> Result<Connection, Rejection> {
+        let acceptor = tls.clone();
+        self.compute(async move { acceptor.accept(connection).await }).await.map_err(|error| match error {
+            HandshakeError::Io(_) => Rejection::Left,
+            HandshakeError::NotTls => Rejection::Protocol(
+                "the client does not use TLS, but this listener does: check its security.protocol and the port"
+                    .to_owned(),
+            ),
+            HandshakeError::Refused(reason) => Rejection::of_tls(&reason),
+        })
+    }
+
+    async fn log_in(
+        &self,
+        sasl: &SaslListener,
+        connection: &mut Connection,
+        info: &Arc<ConnectionInfo>,
+        service: &dyn Service,
+    ) -> Result<Authenticated, Rejection> {
+        let mut login = Login::new(&self.runtime, sasl, None);
+        loop {
+            let frame = frames::read(&mut *connection.read, login.max_frame_bytes(), &self.memory).await;
+            let frame = frame.map_err(|rejection| login.interrupted(rejection))?;
+            let step;
+            (login, step) = self.compute(login.step(frame)).await;
+            match step {
+                Step::Versions(frame) => {
+                    frames::write(&mut *connection.write, versions(frame, info, service).await).await?;
+                }
+                Step::Reply(reply) => frames::write(&mut *connection.write, reply).await?,
+                Step::Done(reply, authenticated) => {
+                    return frames::write(&mut *connection.write, reply).await.map(|()| authenticated);
+                }
+                Step::Failed(reply, rejection) => {
+                    // logged first, so that a client cannot hide the attempt by having its connection replaced
+                    self.audit.report(info, &rejection).await;
+                    self.runtime.sleep(self.security.failure_delay).await;
+                    frames::write(&mut *connection.write, reply).await?;
+                    return Err(Rejection::Left);
+                }
+            }
+        }
+    }
+
+    async fn compute<T: Send + 'static>(&self, future: impl Future<Output = T> + Send + 'static) -> T {
+        off_lane::run(&self.runtime, Some(&self.computing), future).await
+    }
+}
+
+/// The service's answer to the ApiVersions request in `frame`.
+async fn versions(frame: bytes::Bytes, info: &Arc<ConnectionInfo>, service: &dyn Service) -> Reply {
+    match admit(frame, info, service) {
+        Admission::Call(request) => match service.call(request).await.answer {
+            Answer::Ready(reply) => reply,
+            Answer::Waiting(reply) => reply.await,
+        },
+        Admission::Answer(reply) => reply,
+        Admission::Refuse(reason) => Reply::Close { reason },
+    }
+}
