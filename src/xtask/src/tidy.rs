@@ -11,9 +11,20 @@ const FILE_LINES_MAX: usize = 800;
 const FUNCTION_LINES_MAX: usize = 70;
 
 /// The files that may use plain locks, atomics or thread-locals, because they implement the replacement for
-/// them, or only remember the result of a pure function.
-const PLAIN_LOCKS: &[&str] =
-    &["src/runtime/src/shared.rs", "src/probe/src/lib.rs", "src/schema/src/json/mod.rs"];
+/// them, or because the order of their accesses changes no answer.
+const PLAIN_LOCKS: &[&str] = &[
+    "src/runtime/src/shared.rs",
+    "src/probe/src/lib.rs",
+    // the result of a pure function
+    "src/schema/src/json/mod.rs",
+    // a flag that is written under the lock of the snapshot
+    "src/broker/src/metadata_view.rs",
+    // used by one task only
+    "src/rpc/src/service.rs",
+    // they only write logs
+    "src/milena/src/logging.rs",
+    "src/security/src/acl/audit.rs",
+];
 /// The crates that implement the real or the simulated environment, and tools. They may use plain locks.
 const ENVIRONMENTS: &[&str] = &["src/host/", "src/meter/", "src/xtask/", "sim/", "tests/"];
 
