@@ -330,7 +330,7 @@ mod tests {
         assert_eq!(describe_topic(&Settings::default(), none.own, none).len(), 37);
         let node = Settings::of(&[("ssl.key.password", "secret"), ("num.partitions", "3")]);
         let all = describe_broker(&node, none);
-        assert_eq!(all.len(), 350 + own_keys().count());
+        assert_eq!(all.len(), 350 + own_keys().filter(|key| !key.is_internal()).count());
         let find = |name: &str| all.iter().find(|described| described.name == name).unwrap();
         let password = find("ssl.key.password");
         assert!(password.is_sensitive() && password.value.is_none() && password.synonyms[0].value.is_none());

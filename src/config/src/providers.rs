@@ -326,8 +326,8 @@ mod tests {
         assert_eq!(dirs("${DATA}${env:DATA}$"), "${DATA}/var/data$");
         let config = load("log.dirs=${env:DATA}").unwrap();
         assert_eq!(config.log_dirs, ["${env:DATA}"], "no providers are configured");
-        let unread = load(&format!("{PROVIDERS}ssl.keystore.location=${{env:NO}}")).unwrap();
-        assert_eq!(unread.settings.get("ssl.keystore.location"), Some("${env:NO}"));
+        let unread = load(&format!("{PROVIDERS}ssl.provider=${{env:NO}}")).unwrap();
+        assert_eq!(unread.settings.get("ssl.provider"), Some("${env:NO}"));
     }
 
     #[test]

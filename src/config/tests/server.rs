@@ -55,10 +55,13 @@ fn broker_id_is_another_name_of_node_id() {
 }
 
 #[test]
-fn an_authorizer_is_refused_because_none_is_supported() {
-    let message = refused("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n");
-    assert!(message.contains("does not support authorization"), "{message}");
-    load("authorizer.class.name=\n");
+fn the_standard_authorizer_has_super_users() {
+    let (config, _) = load(
+        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n\
+         super.users=User:ann; User:CN=a,O=b;\n",
+    );
+    assert_eq!(config.security.authorizer.unwrap().super_users, ["User:ann", "User:CN=a,O=b"]);
+    assert_eq!(load("authorizer.class.name=\n").0.security.authorizer, None);
 }
 
 #[test]
@@ -351,22 +354,9 @@ const SAMPLES: &[&str] = &[
     "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 ];
 
-#[test]
-fn keys_have_an_effect_if_and_only_if_another_value_changes_the_configuration() {
-    let typed = |text: &str| {
-        let (mut config, _) = ServerConfig::new(parse_properties(text, "f").unwrap()).ok()?;
-        // the limits for groups show only in groups with settings of their own
-        let groups = ["", "0", "1", "2000000000"].map(|value| {
-            let all = describe_group(&config.settings, &BTreeMap::new());
-            let names = all.iter().map(|key| &*key.name).chain(["streams.task.offset.interval.ms"]);
-            let own = names.map(|name| (name.to_owned(), value.to_owned())).collect();
-            GroupConfig::new(&config.settings, &own)
-        });
-        config.settings = Default::default();
-        Some((config, groups))
-    };
-    // other settings that a key needs to have an effect
-    let beside = |name: &str| match name {
+/// Other settings that the key `name` needs to have an effect.
+fn beside(name: &str) -> &'static str {
+    match name {
         "compression.gzip.level" => "compression.type=gzip\n",
         "compression.lz4.level" => "compression.type=lz4\n",
         "compression.zstd.level" => "compression.type=zstd\n",
@@ -388,6 +378,22 @@ fn keys_have_an_effect_if_and_only_if_another_value_changes_the_configuration() 
         name if name.starts_with("ssl.") => "listeners=SSL://:1\nssl.keystore.location=/k\n",
         name if name.starts_with("milena.http.ssl.") => "milena.http.ssl.keystore.location=/k\n",
         _ => "",
+    }
+}
+
+#[test]
+fn keys_have_an_effect_if_and_only_if_another_value_changes_the_configuration() {
+    let typed = |text: &str| {
+        let (mut config, _) = ServerConfig::new(parse_properties(text, "f").unwrap()).ok()?;
+        // the limits for groups show only in groups with settings of their own
+        let groups = ["", "0", "1", "2000000000"].map(|value| {
+            let all = describe_group(&config.settings, &BTreeMap::new());
+            let names = all.iter().map(|key| &*key.name).chain(["streams.task.offset.interval.ms"]);
+            let own = names.map(|name| (name.to_owned(), value.to_owned())).collect();
+            GroupConfig::new(&config.settings, &own)
+        });
+        config.settings = Default::default();
+        Some((config, groups))
     };
     // `milena-security` reads the keys of mechanisms, and a store needs two keys or has no type
     let is_apart = |name: &str| {

@@ -17,6 +17,7 @@ const INTENDED: &[(&str, &str)] = &[
     ("| Kafka: principal.builder.class must implement", "Milena loads no classes"),
     ("replica.selector.class=", "Kafka loads the class later and then stops"),
     ("authorizer.class.name=", "only the StandardAuthorizer is built in"),
+    ("client.quota.callback.class=", "the quotas of a class would silently not apply"),
     ("default.replication.factor=", "Kafka starts, but refuses topics without a replication factor"),
     ("broker.heartbeat.interval.ms=", "Kafka starts, but sends heartbeats without a pause or too late"),
     (
