@@ -12,7 +12,7 @@ use milena_runtime::{Runtime, Shared};
 use milena_types::Instant;
 
 use crate::stream::Stream;
-use crate::{Response, StatusCode, header, response};
+use crate::{Response, StatusCode, response};
 
 /// How many pieces wait for a slow client before the sender has to wait.
 const PIECES_MAX: usize = 4;
@@ -21,11 +21,11 @@ const PIECES_MAX: usize = 4;
 struct Pieces(Shared<Option<mpsc::Receiver<Bytes>>>);
 
 /// A response whose body is what the sender gets, until it is dropped. The channel closes when the client ends its side
-/// of the connection, or does not read within the server's timeout. The connection is not used again.
+/// of the connection, or does not read within the server's timeout.
 pub fn streamed(runtime: &Runtime, content_type: &'static str) -> (Response, mpsc::Sender<Bytes>) {
     let (sender, receiver) = mpsc::channel(PIECES_MAX);
     let mut response = response(StatusCode::OK, content_type, "");
-    response.headers_mut().insert(header::CONNECTION, header::HeaderValue::from_static("close"));
+    // no `Connection: close`: ksqlDB's command line drops the rows that it has not shown when the connection ends
     response.extensions_mut().insert(Pieces(runtime.shared(Some(receiver))));
     (response, sender)
 }
@@ -111,16 +111,8 @@ impl hyper::rt::Write for Watched<'_> {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Result<()>> {
-        if self.1.with_now(|it| it.is_streaming && it.idle_since.is_none()) {
-            let mut discarded = [0; 256];
-            let mut read = hyper::rt::ReadBuf::new(&mut discarded);
-            match hyper::rt::Read::poll_read(Pin::new(&mut *self.0), cx, read.unfilled())? {
-                Poll::Ready(()) if read.filled().is_empty() => {
-                    return Poll::Ready(Err(Error::from(ErrorKind::BrokenPipe)));
-                }
-                Poll::Ready(()) => cx.waker().wake_by_ref(),
-                Poll::Pending => {}
-            }
+        if self.1.with_now(|it| it.is_streaming && it.idle_since.is_none()) && self.0.has_ended(cx)? {
+            return Poll::Ready(Err(Error::from(ErrorKind::BrokenPipe)));
         }
         Pin::new(&mut *self.0).poll_flush(cx)
     }

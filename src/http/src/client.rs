@@ -5,11 +5,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
-use milena_runtime::{Runtime, select};
+use milena_runtime::{Connection, Runtime, select};
+use milena_tls::HandshakeError;
 
 use crate::server::read_body;
 use crate::stream::Stream;
-use crate::{Method, Response, StatusCode, Url, access, header};
+use crate::{Method, Response, StatusCode, Url, header};
 
 const RESPONSE_BYTES_MAX: usize = 256 * 1024 * 1024;
 
@@ -23,6 +24,9 @@ pub enum HttpError {
     /// The request may have taken effect: the URL and the reason.
     #[error("no valid response from {0}: {1}")]
     Unanswered(String, String),
+    /// One side refused the other's certificate, or the TLS settings are unusable: the URL and the reason.
+    #[error("no secure connection to {0}: {1}")]
+    Insecure(String, String),
 }
 
 /// A client of one service.
@@ -83,6 +87,18 @@ impl HttpClient {
         self.exchange(method, target, body, read).await
     }
 
+    async fn connect(&self) -> Result<Connection, HttpError> {
+        let Url { endpoint, tls, .. } = &self.url;
+        let unsent = |reason: String| HttpError::Unsent(self.url.to_string(), reason);
+        let connection = self.runtime.network.connect(&endpoint.host, endpoint.port).await;
+        let connection = connection.map_err(|error| unsent(error.to_string()))?;
+        let Some(tls) = tls else { return Ok(connection) };
+        tls.connect(&self.runtime, connection, &endpoint.host).await.map_err(|error| match error {
+            HandshakeError::Refused(reason) => HttpError::Insecure(self.url.to_string(), reason),
+            error => unsent(error.to_string()),
+        })
+    }
+
     async fn exchange<T, F: Future<Output = Result<T, String>>>(
         &self,
         method: Method,
@@ -90,25 +106,24 @@ impl HttpClient {
         body: Option<(&str, Bytes)>,
         read: impl FnOnce(hyper::Response<Incoming>) -> F,
     ) -> Result<T, HttpError> {
-        let Url { endpoint, prefix, user } = &self.url;
+        let Url { endpoint, prefix, credentials, .. } = &self.url;
         let unsent = |reason: String| HttpError::Unsent(self.url.to_string(), reason);
         let unanswered = |reason: String| HttpError::Unanswered(self.url.to_string(), reason);
         let mut head = hyper::Request::builder().method(method).uri(format!("{prefix}{target}"));
         head = head.header(header::HOST, endpoint.to_string()).header(header::CONNECTION, "close");
-        if let Some(user) = user {
-            head = head.header(header::AUTHORIZATION, format!("Basic {}", access::token(user)));
+        if let Some(credentials) = credentials {
+            head = head.header(header::AUTHORIZATION, credentials.header());
         }
         let request = match body {
             Some((media_type, bytes)) => head.header(header::CONTENT_TYPE, media_type).body(Full::new(bytes)),
             None => head.body(Full::default()),
         };
         let request = request.map_err(|error| unsent(error.to_string()))?;
-        let connection = self.runtime.network.connect(&endpoint.host, endpoint.port).await;
-        let stream = Stream(connection.map_err(|error| unsent(error.to_string()))?);
+        let stream = Stream::new(self.connect().await?);
         let handshake = hyper::client::conn::http1::handshake(stream).await;
         let (mut sender, connection) = handshake.map_err(|error| unanswered(error.to_string()))?;
         let mut response = std::pin::pin!(async {
-            read(sender.send_request(request).await.map_err(|error| error.to_string())?).await
+            read(sender.send_request(request).await.map_err(|error| explain(&error))?).await
         });
         select! {
             response = &mut response => return response.map_err(unanswered),
@@ -117,4 +132,9 @@ impl HttpClient {
         }
         response.await.map_err(unanswered)
     }
+}
+
+/// hyper's message leaves out the cause, such as a client certificate that the server has refused.
+fn explain(error: &hyper::Error) -> String {
+    std::error::Error::source(error).map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"))
 }

@@ -1,14 +1,18 @@
-//! HTTP/1.1 on the streams of the runtime, so that it also runs in the simulator. hyper does the framing.
+//! HTTP on the streams of the runtime, so that it also runs in the simulator. hyper does the framing. The
+//! server speaks HTTP/1.1 and HTTP/2, the client HTTP/1.1.
 //! Messages are whole: a body is read to its end, within a limit, before it is handed on. Only a
-//! [`streamed`] response has no end that is known in advance.
+//! [`streamed`] response and [`MoreLines`] have no end that is known in advance.
 //!
 //! - [`Server`] runs a [`Service`] and enforces limits, basic authentication and the rule on other sites.
+//!   A [`Protection`] adds TLS, and a [`Gate`] that knows other users.
 //! - [`Target`] decodes a path and query. Services route by matching on its segments.
 //! - [`HttpClient`] sends requests to one [`Url`].
 
 mod access;
 mod chunks;
 mod client;
+mod http2;
+mod lines;
 mod server;
 mod stream;
 mod target;
@@ -16,13 +20,17 @@ mod target;
 mod tests;
 mod url;
 
+pub use access::Credentials;
 pub use chunks::streamed;
 pub use client::{HttpClient, HttpError};
 pub use hyper::{Method, StatusCode, header};
-pub use server::{Server, Service};
+pub use lines::MoreLines;
+pub use server::{Gate, Protection, Refusal, Server, Service};
 pub use target::{Target, encode};
 pub use url::{InvalidUrl, Url};
 
+/// A request without its body.
+pub type Head = hyper::http::request::Parts;
 /// A request with its whole body.
 pub type Request = hyper::Request<bytes::Bytes>;
 /// A response with its whole body.

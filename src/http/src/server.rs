@@ -12,11 +12,12 @@ use hyper::header::{HeaderValue, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS};
 use milena_config::{Endpoint, HttpConfig};
 use milena_runtime::io::AsyncReadExt;
 use milena_runtime::sync::{Semaphore, oneshot};
-use milena_runtime::{BoxFuture, Lane, Listener, Runtime, Shared, Task, io, select};
+use milena_runtime::{BoxFuture, Connection, Lane, Listener, Runtime, Shared, Task, io, select};
+use milena_tls::TlsAcceptor;
 
 use crate::chunks::{Activity, Outgoing, Watched};
 use crate::stream::Stream;
-use crate::{Request, Response, StatusCode, access};
+use crate::{Head, MoreLines, Request, Response, StatusCode, access, http2};
 
 /// The limit on a request's line and headers together.
 const HEAD_BYTES_MAX: usize = 64 * 1024;
@@ -25,6 +26,7 @@ const REFUSALS_MAX: usize = 64;
 /// How long input is discarded before a close. Closing with unread input resets the connection, and a client
 /// that is still sending would lose the response.
 const LINGER: Duration = Duration::from_secs(2);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// Answers requests.
@@ -33,6 +35,33 @@ pub trait Service: Send + Sync + 'static {
     fn call(&self, request: Request) -> BoxFuture<'_, Response>;
     /// The response to a request that the server refuses, in the service's format for errors.
     fn refusal(&self, status: StatusCode, message: &str) -> Response;
+    /// Whether an HTTP/2 request for `path` is handed on with the first lines of its body. [`MoreLines`] has the rest.
+    fn reads_lines(&self, _path: &str) -> bool {
+        false
+    }
+}
+
+/// Decides which requests reach a service, before their bodies are read.
+pub trait Gate: Send + Sync + 'static {
+    /// Lets the request from `peer` in, or refuses it with a status and a sentence. It may add extensions to
+    /// `head` for the service. The future is dropped if the client disconnects.
+    fn admit<'a>(&'a self, peer: SocketAddr, head: &'a mut Head) -> BoxFuture<'a, Result<(), Refusal>>;
+}
+
+/// What protects a listener. The default is plain HTTP, with the users of `milena.http.users`.
+#[derive(Clone, Default)]
+pub struct Protection {
+    /// With it, the listener speaks only https.
+    pub tls: Option<TlsAcceptor>,
+    /// It replaces the check of `milena.http.users`.
+    pub gate: Option<Arc<dyn Gate>>,
+}
+
+impl Protection {
+    /// `http` or `https`.
+    pub fn scheme(&self) -> &'static str {
+        if self.tls.is_some() { "https" } else { "http" }
+    }
 }
 
 /// A running listener. Dropping it closes the port; open connections end when they are idle.
@@ -49,10 +78,29 @@ impl Server {
         config: &HttpConfig,
         service: Arc<dyn Service>,
     ) -> io::Result<Server> {
+        Server::start_protected(runtime, at, config, service, Protection::default()).await
+    }
+
+    /// Like [`Server::start`], with TLS or a gate.
+    pub async fn start_protected(
+        runtime: &Runtime,
+        at: &Endpoint,
+        config: &HttpConfig,
+        service: Arc<dyn Service>,
+        mut protection: Protection,
+    ) -> io::Result<Server> {
+        protection.tls = protection.tls.map(|tls| tls.with_alpn(&["h2", "http/1.1"]));
         let listener = runtime.network.listen(&at.host, at.port).await?;
         let address = listener.local_addr();
-        let requests = Arc::new(Semaphore::new(config.max_requests));
-        let port = Arc::new(Port { runtime: runtime.clone(), config: config.clone(), service, requests });
+        let [requests, open_bodies] = [(); 2].map(|()| Arc::new(Semaphore::new(config.max_requests)));
+        let port = Arc::new(Port {
+            runtime: runtime.clone(),
+            config: config.clone(),
+            service,
+            protection,
+            requests,
+            open_bodies,
+        });
         Ok(Server { address, accepting: runtime.spawn(Lane::Data, "http listener", port.accept(listener)) })
     }
 
@@ -73,10 +121,14 @@ struct Port {
     runtime: Runtime,
     config: HttpConfig,
     service: Arc<dyn Service>,
+    protection: Protection,
     requests: Arc<Semaphore>,
+    /// For bodies that are read line by line. They can last, so they do not count among the requests.
+    open_bodies: Arc<Semaphore>,
 }
 
-type Refusal = (StatusCode, String);
+/// The status and the reason for a request that is refused.
+pub type Refusal = (StatusCode, String);
 
 impl Port {
     async fn accept(self: Arc<Self>, mut listener: Box<dyn Listener>) {
@@ -96,21 +148,48 @@ impl Port {
             let Ok(permit) = permit.or_else(|_| refused.clone().try_acquire_owned()) else { continue };
             let port = self.clone();
             self.runtime.spawn(Lane::Data, "http connection", async move {
-                port.serve(Stream(connection), is_admitted).await;
+                if let Some(connection) = port.secure(connection).await {
+                    port.serve(Stream::new(connection), is_admitted).await;
+                }
                 drop(permit);
             });
         }
     }
 
+    /// `None` if the TLS handshake fails or takes too long.
+    async fn secure(&self, connection: Connection) -> Option<Connection> {
+        let Some(tls) = &self.protection.tls else { return Some(connection) };
+        let (peer, timeout) = (connection.peer, self.config.timeout.min(HANDSHAKE_TIMEOUT));
+        let accepted = self.runtime.timeout(timeout, tls.accept(connection)).await.ok()?;
+        accepted.inspect_err(|error| tracing::debug!("no TLS with the HTTP client at {peer}: {error}")).ok()
+    }
+
     async fn serve(self: Arc<Self>, mut stream: Stream, is_admitted: bool) {
+        let peer = stream.connection.peer;
+        let (runtime, timeout) = (self.runtime.clone(), self.config.timeout);
+        match runtime.timeout(timeout, stream.starts_with(http2::PREFACE)).await {
+            Ok(Ok(false)) => self.serve_http1(stream, is_admitted).await,
+            Ok(Ok(true)) if is_admitted => {
+                let limits = http2::Limits { head_bytes: HEAD_BYTES_MAX as u32, timeout };
+                let respond = move |request| -> BoxFuture<'static, _> {
+                    let port = self.clone();
+                    Box::pin(async move { port.respond(request, peer, true).await })
+                };
+                http2::serve(&runtime, stream, limits, respond).await;
+            }
+            _ => {}
+        }
+    }
+
+    async fn serve_http1(self: Arc<Self>, mut stream: Stream, is_admitted: bool) {
         let idle_since = Some(self.runtime.clock.now());
         let activity = self.runtime.shared(Activity { idle_since, is_streaming: false });
-        let (port, idle) = (self.clone(), activity.clone());
+        let (port, idle, peer) = (self.clone(), activity.clone(), stream.connection.peer);
         let service = hyper::service::service_fn(move |request| -> BoxFuture<'static, _> {
             let (port, idle) = (port.clone(), idle.clone());
             Box::pin(async move {
                 idle.with_now(|activity| *activity = Activity::default());
-                let response = port.respond(request, is_admitted).await;
+                let response = port.respond(request, peer, is_admitted).await;
                 Ok::<_, Infallible>(Outgoing::of(response, &port.runtime, &idle))
             })
         });
@@ -125,9 +204,11 @@ impl Port {
         let mut discarded = vec![0; 8192];
         let until = self.runtime.clock.now().after(LINGER);
         while self.runtime.clock.now() < until
-            && matches!(self.runtime.timeout(LINGER, stream.0.read.read(&mut discarded)).await, Ok(Ok(1..)))
-        {
-        }
+            && matches!(
+                self.runtime.timeout(LINGER, stream.connection.read.read(&mut discarded)).await,
+                Ok(Ok(1..))
+            )
+        {}
     }
 
     /// Returns when the client has taken too long to read a response and send the head of its next request.
@@ -142,9 +223,15 @@ impl Port {
         }
     }
 
-    async fn respond(&self, request: hyper::Request<Incoming>, is_admitted: bool) -> Response {
-        let handled = match self.admit(&request, is_admitted) {
-            Ok(()) => self.handle(request).await,
+    async fn respond(
+        &self,
+        request: hyper::Request<Incoming>,
+        peer: SocketAddr,
+        is_admitted: bool,
+    ) -> Response {
+        let (mut head, body) = request.into_parts();
+        let handled = match self.admit(&mut head, peer, is_admitted).await {
+            Ok(()) => self.handle(head, body).await,
             Err(refusal) => Err(refusal),
         };
         let mut response = handled.unwrap_or_else(|(status, message)| self.service.refusal(status, &message));
@@ -157,13 +244,19 @@ impl Port {
         response
     }
 
-    fn admit(&self, request: &hyper::Request<Incoming>, is_admitted: bool) -> Result<(), Refusal> {
-        let (headers, config) = (request.headers(), &self.config);
+    async fn admit(&self, head: &mut Head, peer: SocketAddr, is_admitted: bool) -> Result<(), Refusal> {
+        let (headers, config, scheme) = (&head.headers, &self.config, self.protection.scheme());
         let (status, message) = if !is_admitted {
             (StatusCode::SERVICE_UNAVAILABLE, "Too many connections are open (milena.http.max.connections)")
-        } else if !request.method().is_safe() && access::is_from_other_site(headers, &config.allowed_origins)
+        } else if !head.method.is_safe()
+            && access::is_from_other_site(headers, &config.allowed_origins, scheme)
         {
             (StatusCode::FORBIDDEN, "Pages of other sites cannot make changes (milena.http.allowed.origins)")
+        } else if let Some(gate) = &self.protection.gate {
+            match self.runtime.timeout(config.timeout, gate.admit(peer, head)).await {
+                Ok(verdict) => return verdict,
+                Err(_) => (StatusCode::SERVICE_UNAVAILABLE, "The credentials could not be checked in time"),
+            }
         } else if !access::is_authenticated(headers, &config.users) {
             (StatusCode::UNAUTHORIZED, "Unauthorized: the user name or password is missing or wrong")
         } else {
@@ -172,7 +265,22 @@ impl Port {
         Err((status, message.to_owned()))
     }
 
-    async fn handle(&self, request: hyper::Request<Incoming>) -> Result<Response, Refusal> {
+    async fn read(&self, head: Head, body: Incoming) -> Result<Request, Refusal> {
+        let max = self.config.max_request_bytes;
+        if head.version != hyper::Version::HTTP_2 || !self.service.reads_lines(head.uri.path()) {
+            return Ok(Request::from_parts(head, read_body(body, max).await?));
+        }
+        let Ok(permit) = self.open_bodies.clone().try_acquire_owned() else {
+            let message = "Too many requests are sending lines (milena.http.max.requests)";
+            return Err((StatusCode::SERVICE_UNAVAILABLE, message.to_owned()));
+        };
+        let mut more = MoreLines::new(body, max, permit);
+        let mut request = Request::from_parts(head, more.read().await?);
+        more.attach(&self.runtime, &mut request);
+        Ok(request)
+    }
+
+    async fn handle(&self, head: Head, body: Incoming) -> Result<Response, Refusal> {
         let timeout = self.config.timeout;
         let late = |status, what: &str| (status, format!("{what} within {} ms", timeout.as_millis()));
         let Ok(Ok(permit)) = self.runtime.timeout(timeout, self.requests.clone().acquire_owned()).await
@@ -180,13 +288,12 @@ impl Port {
             let message = "Too many requests are in progress (milena.http.max.requests)";
             return Err((StatusCode::SERVICE_UNAVAILABLE, message.to_owned()));
         };
-        let (head, body) = request.into_parts();
-        let body = self.runtime.timeout(timeout, read_body(body, self.config.max_request_bytes)).await;
-        let body = body.map_err(|_| late(StatusCode::REQUEST_TIMEOUT, "The body did not arrive"))??;
+        let request = self.runtime.timeout(timeout, self.read(head, body)).await;
+        let request = request.map_err(|_| late(StatusCode::REQUEST_TIMEOUT, "The body did not arrive"))??;
         let (service, (sender, receiver)) = (self.service.clone(), oneshot::channel());
         self.runtime.spawn(Lane::Data, "http request", async move {
             // sending fails if the client has gone
-            let _ = sender.send(service.call(Request::from_parts(head, body)).await);
+            let _ = sender.send(service.call(request).await);
             drop(permit);
         });
         let answer = self.runtime.timeout(timeout, receiver).await.ok().and_then(Result::ok);

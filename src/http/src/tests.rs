@@ -127,7 +127,8 @@ fn any_text_survives_as_a_segment_or_value() {
 fn urls_are_shown_without_credentials() {
     let shown = |text: &str| text.parse::<Url>().ok().map(|url| url.to_string());
     assert_eq!(shown("a:b@[::1]/x/").as_deref(), Some("http://[::1]:80/x"));
-    assert_eq!(["https://a", "", "a:port", "a b", "a@b"].map(shown), [const { None }; 5]);
+    assert_eq!(shown("HTTPS://ann:secret@a/x/").as_deref(), Some("https://a:443/x"));
+    assert_eq!(["ftp://a", "", "a:port", "a b", "a@b"].map(shown), [const { None }; 5]);
 }
 
 /// Sends one piece, and reports when its client has gone.
@@ -169,5 +170,45 @@ fn a_streamed_response_ends_when_its_client_leaves() {
         assert_eq!(client.stream(Method::GET, "/", None, &mut receive).await, Ok(StatusCode::OK));
         assert_eq!(received, b"first");
         assert_eq!(gone.recv().await, Some(()));
+    });
+}
+
+#[test]
+fn http2_requests_share_a_connection_and_end_one_by_one() {
+    use http_body_util::{BodyExt, Empty};
+
+    let settings =
+        Settings::from(parse_properties("milena.http.timeout.ms=1000", "test").unwrap()).unwrap().0;
+    let (config, at) = (HttpConfig::new(&settings).unwrap(), Endpoint::parse("127.0.0.1:0").unwrap());
+    let host = Host::new(HostOptions::default()).unwrap();
+    host.block_on(async {
+        let (runtime, (sender, mut gone)) = (host.runtime(), milena_runtime::sync::mpsc::channel(1));
+        let server =
+            Server::start(&runtime, &at, &config, Arc::new(Endless(runtime.clone(), sender))).await.unwrap();
+        let connection = runtime.network.connect("127.0.0.1", server.address().port()).await.unwrap();
+        let (spawner, stream) = (http2::Spawner(runtime.clone()), stream::Stream::new(connection));
+        let (mut client, connection) = hyper::client::conn::http2::handshake(spawner, stream).await.unwrap();
+        let requests = async {
+            let mut bodies = Vec::new();
+            for _ in 0..2 {
+                let request = hyper::Request::get("http://localhost/").body(Empty::<bytes::Bytes>::new());
+                let mut body = client.send_request(request.unwrap()).await.unwrap().into_body();
+                assert_eq!(body.frame().await.unwrap().unwrap().into_data().unwrap(), "first");
+                bodies.push(body);
+            }
+            // open responses keep the connection beyond the timeout
+            runtime.sleep(Duration::from_millis(1500)).await;
+            while bodies.pop().is_some() {
+                assert!(gone.is_empty() && !client.is_closed());
+                assert_eq!(gone.recv().await, Some(()));
+            }
+        };
+        let mut connection = std::pin::pin!(connection);
+        milena_runtime::select! {
+            _ = &mut connection => panic!("the connection ended while it was in use"),
+            () = requests => {}
+        }
+        // now it is idle, and the server closes it
+        let _ = connection.await;
     });
 }

@@ -1,18 +1,28 @@
-//! The address of an HTTP service.
+//! The address of an HTTP service, with the credentials and the TLS settings for it.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-use milena_config::{Endpoint, HttpUser};
+use milena_config::{Endpoint, HttpUser, Secret, TlsSettings};
+use milena_tls::TlsConnector;
 
+use crate::Credentials;
 use crate::target::decode;
 
-/// `[http://][name:password@]host[:port][/prefix]`. The password is never displayed.
-#[derive(Clone, PartialEq, Eq, Debug)]
+const SOURCE: &str = "basic.auth.credentials.source";
+const USER_INFO: &str = "basic.auth.user.info";
+const TOKEN_SOURCE: &str = "bearer.auth.credentials.source";
+const TOKEN: &str = "bearer.auth.token";
+
+/// `[http[s]://][name:password@]host[:port][/prefix]`. The password is never displayed.
+#[derive(Clone, Debug)]
 pub struct Url {
     pub(crate) endpoint: Endpoint,
     pub(crate) prefix: String,
-    pub(crate) user: Option<HttpUser>,
+    pub(crate) credentials: Option<Credentials>,
+    /// Set for https.
+    pub(crate) tls: Option<TlsConnector>,
 }
 
 /// The text is not a [`Url`]. The message does not repeat it, since it may contain a password.
@@ -23,27 +33,90 @@ pub struct InvalidUrl(&'static str);
 impl Url {
     /// The same address with these credentials for basic authentication.
     pub fn with_user(self, name: &str, password: &str) -> Url {
-        Url { user: Some(HttpUser { name: name.to_owned(), password: password.to_owned() }), ..self }
+        let user = HttpUser { name: name.to_owned(), password: password.to_owned() };
+        Url { credentials: Some(Credentials::Password(user)), ..self }
+    }
+
+    /// The same address with this bearer token.
+    pub fn with_token(self, token: &str) -> Url {
+        Url { credentials: Some(Credentials::Token(Secret::new(token))), ..self }
+    }
+
+    /// The same address with other TLS settings than the default, which trusts the authorities of the system.
+    /// An http address stays one.
+    pub fn with_tls(self, tls: TlsConnector) -> Url {
+        Url { tls: self.tls.and(Some(tls)), ..self }
+    }
+
+    /// Whether connections use TLS.
+    pub fn is_https(&self) -> bool {
+        self.tls.is_some()
+    }
+
+    /// Whether requests carry a password or a token.
+    pub fn has_credentials(&self) -> bool {
+        self.credentials.is_some()
+    }
+
+    /// Whether [`Url::with_settings`] reads `key`.
+    pub fn is_key(key: &str) -> bool {
+        ["ssl.", "basic.auth.", "bearer.auth."].iter().any(|prefix| key.starts_with(prefix))
+    }
+
+    /// Applies `ssl.*`, `basic.auth.*` and `bearer.auth.*` as the clients of Confluent's registry name them, and
+    /// ignores other keys. The error is one sentence without secrets.
+    pub fn with_settings(mut self, settings: &BTreeMap<String, String>) -> Result<Url, String> {
+        let get = |key| settings.get(key).map(|value| value.trim()).filter(|value| !value.is_empty());
+        if settings.keys().any(|key| key.starts_with("ssl.")) {
+            let tls = TlsSettings::from_properties(settings).map_err(|error| error.to_string())?;
+            self = self.with_tls(TlsConnector::new(tls));
+        }
+        match get(SOURCE).map(str::to_ascii_uppercase).as_deref() {
+            None | Some("URL") => {}
+            Some("USER_INFO") => {
+                let user = get(USER_INFO).and_then(|user| user.split_once(':'));
+                let (name, password) = user.ok_or_else(|| format!("{USER_INFO} must be name:password"))?;
+                self = self.with_user(name, password);
+            }
+            Some(_) => return Err(format!("{SOURCE} must be URL or USER_INFO")),
+        }
+        match (get(TOKEN_SOURCE).map(str::to_ascii_uppercase).as_deref(), get(TOKEN)) {
+            (None, None) => Ok(self),
+            (None | Some("STATIC_TOKEN"), Some(token)) => Ok(self.with_token(token)),
+            _ => Err(format!("{TOKEN_SOURCE} must be STATIC_TOKEN, with the token in {TOKEN}")),
+        }
     }
 }
+
+/// The TLS settings are not compared.
+impl PartialEq for Url {
+    fn eq(&self, other: &Url) -> bool {
+        (&self.endpoint, &self.prefix, &self.credentials, self.is_https())
+            == (&other.endpoint, &other.prefix, &other.credentials, other.is_https())
+    }
+}
+
+impl Eq for Url {}
 
 impl FromStr for Url {
     type Err = InvalidUrl;
 
     fn from_str(text: &str) -> Result<Url, InvalidUrl> {
         let (scheme, rest) = text.trim().split_once("://").unwrap_or(("http", text.trim()));
-        if !scheme.eq_ignore_ascii_case("http") {
-            return Err(InvalidUrl("only http:// is supported"));
-        }
+        let (tls, port) = match scheme.to_ascii_lowercase().as_str() {
+            "http" => (None, 80),
+            "https" => (Some(TlsConnector::new(TlsSettings::default())), 443),
+            _ => return Err(InvalidUrl("only http:// and https:// are supported")),
+        };
         if rest.contains(['?', '#']) || !rest.bytes().all(|byte| byte.is_ascii_graphic()) {
             return Err(InvalidUrl("the URL has a query, a fragment or a character that must be encoded"));
         }
         let (authority, prefix) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
         let (user, address) = authority.rsplit_once('@').unwrap_or(("", authority));
-        let endpoint = Endpoint::parse(address).or_else(|_| Endpoint::parse(&format!("{address}:80")));
+        let endpoint = Endpoint::parse(address).or_else(|_| Endpoint::parse(&format!("{address}:{port}")));
         let endpoint = endpoint.ok().filter(|endpoint| !endpoint.host.is_empty());
         let endpoint = endpoint.ok_or(InvalidUrl("the host or port is invalid"))?;
-        let url = Url { endpoint, prefix: prefix.trim_end_matches('/').to_owned(), user: None };
+        let url = Url { endpoint, prefix: prefix.trim_end_matches('/').to_owned(), credentials: None, tls };
         if user.is_empty() {
             return Ok(url);
         }
@@ -55,6 +128,7 @@ impl FromStr for Url {
 
 impl fmt::Display for Url {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "http://{}{}", self.endpoint, self.prefix)
+        let scheme = if self.is_https() { "https" } else { "http" };
+        write!(f, "{scheme}://{}{}", self.endpoint, self.prefix)
     }
 }
