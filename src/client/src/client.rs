@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_rpc::{RpcClient, RpcError};
+use milena_rpc::{RpcClient, RpcConfig, RpcError};
 use milena_runtime::{BoxFuture, Runtime, Shared};
 use milena_types::{ErrorCode, Instant, NodeId, PartitionIndex, TopicName, TopicPartition};
 use milena_wire::Str;
@@ -18,7 +18,7 @@ use crate::metadata::Leader;
 use crate::pool::{Pool, Purpose};
 use crate::preferred_replica::PreferredReplicas;
 use crate::staggered::first_to_succeed;
-use crate::{ClientConfig, ClientError, Cluster, HostPort};
+use crate::{ClientConfig, ClientError, Cluster, HostPort, Security};
 
 /// When a broker has not answered for this long, another one is tried in parallel. The operating system
 /// accepts connections even for a frozen process.
@@ -46,11 +46,22 @@ struct Known {
 impl Client {
     /// Creates a client for the cluster of the `bootstrap` servers. It connects on first use.
     pub fn new(runtime: &Runtime, bootstrap: Vec<HostPort>, config: ClientConfig) -> Client {
+        Client::with_security(runtime, bootstrap, config, Security::default())
+    }
+
+    /// Like [`Client::new`], with TLS or a login. If a broker refuses the login, or a certificate is not trusted,
+    /// calls fail at once: see [`ClientError::is_denied`].
+    pub fn with_security(
+        runtime: &Runtime,
+        bootstrap: Vec<HostPort>,
+        config: ClientConfig,
+        security: Security,
+    ) -> Client {
         let config = Arc::new(config);
         Client {
             runtime: runtime.clone(),
             bootstrap: bootstrap.into(),
-            pool: Pool::new(runtime, config.clone()),
+            pool: Pool::new(runtime, config.clone(), security),
             known: runtime.shared(Known::default()),
             coordinators: runtime.shared(Coordinators::default()),
             config,
@@ -60,7 +71,17 @@ impl Client {
     /// A client of the same cluster with the same settings, but with its own connections. Its requests do not
     /// wait behind those of this client.
     pub fn with_own_connections(&self) -> Client {
-        Client::new(&self.runtime, self.bootstrap.to_vec(), (*self.config).clone())
+        self.with_other_security(self.pool.security.clone())
+    }
+
+    /// Like [`Client::with_own_connections`], with another login or other TLS settings.
+    pub fn with_other_security(&self, security: Security) -> Client {
+        Client::with_security(&self.runtime, self.bootstrap.to_vec(), (*self.config).clone(), security)
+    }
+
+    /// Opens a connection that no other call uses. The client's security replaces that of `config`.
+    pub async fn connect(&self, address: &HostPort, config: RpcConfig) -> Result<RpcClient, ClientError> {
+        Ok(self.pool.security.connect(&self.runtime, address, config).await?)
     }
 
     /// The runtime that it uses.
@@ -107,12 +128,18 @@ impl Client {
                 tried.push(address.clone());
             }
         }
-        let attempt = |address| {
-            Box::pin(self.pool.get(address, Purpose::General)) as BoxFuture<'_, Result<_, RpcError>>
+        // a refused login ends the search like a success, because other brokers have the same users
+        let attempt = |address| -> BoxFuture<'_, Result<Result<_, RpcError>, RpcError>> {
+            Box::pin(async move {
+                match self.pool.get(address, Purpose::General).await {
+                    Err(error) if !error.is_authentication() => Err(error),
+                    decided => Ok(decided),
+                }
+            })
         };
         let attempts: Vec<_> = tried.iter().map(attempt).collect();
         let last = match first_to_succeed(&self.runtime, attempts, CONNECT_STAGGER).await {
-            Some(Ok(connection)) => return Ok(connection),
+            Some(Ok(decided)) => return Ok(decided?),
             Some(Err(error)) => error.to_string(),
             None => "no bootstrap address was given".to_owned(),
         };

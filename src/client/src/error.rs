@@ -1,8 +1,10 @@
 //! The errors of the client, and whether a retry may help.
 
+use std::collections::BTreeMap;
+
 use milena_batch::BatchError;
 use milena_rpc::RpcError;
-use milena_types::ErrorCode;
+use milena_types::{ErrorCode, TopicName};
 
 /// The error of a call.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -11,7 +13,7 @@ pub enum ClientError {
     #[error(transparent)]
     Rpc(#[from] RpcError),
     /// An error code from the broker.
-    #[error("{what}: {code}{}", .message.as_ref().map(|text| format!(" ({text})")).unwrap_or_default())]
+    #[error("{what}: {code}{}", explanation(*.code, .message.as_deref()))]
     Api {
         /// The operation.
         what: String,
@@ -73,6 +75,21 @@ impl ClientError {
         }
     }
 
+    /// Whether a login or a certificate was refused, or the ACLs forbid the call. Such a call is not repeated.
+    pub fn is_denied(&self) -> bool {
+        matches!(self, ClientError::Rpc(error) if error.is_authentication())
+            || self.code().is_some_and(is_forbidden)
+    }
+
+    /// The error for records that are not sent because of this one, which [is a denial](Self::is_denied).
+    pub(crate) fn to_refusal(&self, maybe_appended: bool) -> ProduceError {
+        let (code, message) = match self {
+            ClientError::Api { what, code, .. } => (*code, format!("{what}: {NOT_ALLOWED}")),
+            other => (ErrorCode::SaslAuthenticationFailed, other.to_string()),
+        };
+        ProduceError::Refused { code, message: Some(message), maybe_appended }
+    }
+
     /// Whether the request certainly reached no broker.
     pub(crate) fn is_unsent(&self) -> bool {
         matches!(self, ClientError::NoBroker { .. } | ClientError::Rpc(RpcError::Connect { .. }))
@@ -90,6 +107,32 @@ impl ClientError {
 impl From<BatchError> for ClientError {
     fn from(error: BatchError) -> ClientError {
         ClientError::Batch(error.to_string())
+    }
+}
+
+const NOT_ALLOWED: &str = "the ACLs do not allow this for the user";
+
+/// Whether `code` means that the ACLs forbid something.
+pub(crate) fn is_forbidden(code: ErrorCode) -> bool {
+    matches!(
+        code,
+        ErrorCode::TopicAuthorizationFailed
+            | ErrorCode::GroupAuthorizationFailed
+            | ErrorCode::ClusterAuthorizationFailed
+            | ErrorCode::TransactionalIdAuthorizationFailed
+            | ErrorCode::DelegationTokenAuthorizationFailed
+    )
+}
+
+fn explanation(code: ErrorCode, message: Option<&str>) -> String {
+    message.or(is_forbidden(code).then_some(NOT_ALLOWED)).map(|text| format!(" ({text})")).unwrap_or_default()
+}
+
+/// The first of the topics in an answer to Metadata that the user may not see.
+pub(crate) fn forbidden_topic(errors: &BTreeMap<TopicName, ErrorCode>) -> Result<(), ClientError> {
+    match errors.iter().find(|(_, code)| is_forbidden(**code)) {
+        Some((topic, code)) => Err(ClientError::api(format!("asking about topic {topic}"), code.code())),
+        None => Ok(()),
     }
 }
 
@@ -114,7 +157,7 @@ pub(crate) fn is_stale_metadata(code: ErrorCode) -> bool {
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum ProduceError {
     /// The broker rejected it.
-    #[error("the record was refused: {code}{}", .message.as_ref().map(|text| format!(" ({text})")).unwrap_or_default())]
+    #[error("the record was refused: {code}{}", explanation(*.code, .message.as_deref()))]
     Refused {
         /// The error code.
         code: ErrorCode,

@@ -33,6 +33,9 @@
 //!
 //! [`TransactionalProducer`] writes to several partitions atomically, and processes records exactly once.
 //!
+//! For TLS and SASL, collect Kafka's keys in [`SecuritySettings`], load them, and pass the result to
+//! [`Client::with_security`].
+//!
 //! Errors say whether the same call may succeed later: see [`ClientError::is_retriable`] and
 //! [`ConsumerError::is_retriable`].
 //!
@@ -45,6 +48,7 @@
 //! delivered unless a broker acknowledged it, an idempotent producer must never write a record twice, and a
 //! consumer must never skip a record.
 
+mod acls;
 mod admin;
 mod backoff;
 mod client;
@@ -68,12 +72,14 @@ mod producer;
 mod reassign;
 #[cfg(feature = "registry")]
 pub mod registry;
+mod security;
 mod session_fetch;
 mod session_reader;
 mod staggered;
 mod streams;
 mod together;
 mod transaction;
+mod users;
 
 pub use admin::{NewTopic, TopicCreated, TopicDeleted};
 pub use client::Client;
@@ -95,6 +101,7 @@ pub use partition_offsets::PerPartition;
 pub use partitioner::{murmur2, partition_of_key};
 pub use producer::{Delivered, Delivery, Payload, Producer, ProducerRecord};
 pub use reassign::{Move, Reassignment};
+pub use security::{InvalidSecurity, OwnNode, SERVICE_CLIENT_ID, Security, SecuritySettings};
 pub use session_reader::{FetchedPart, SessionReader};
 pub use streams::{
     FetchedBatches, InternalTopic, StreamsAssignment, StreamsGroupDescription, StreamsGroupMember,
@@ -104,6 +111,9 @@ pub use transaction::{
     HangingTransaction, ProducerState, Transaction, TransactionConfig, TransactionDescription,
     TransactionError, TransactionFilter, TransactionListing, TransactionState, TransactionalProducer,
 };
+pub use users::ScramUser;
 
 pub use milena_batch::{Compression, Header, Record};
+pub use milena_security::acl::{AclBinding, AclFilter, Operation, PatternType, Permission, ResourceType};
+pub use milena_security::sasl::ScramMechanism;
 pub use milena_types::{Isolation, Offset, PartitionIndex, Timestamp, TopicName, TopicPartition};

@@ -10,7 +10,7 @@ use milena_runtime::{Runtime, Shared};
 use milena_types::Instant;
 
 use crate::backoff::backoff;
-use crate::{ClientConfig, HostPort};
+use crate::{ClientConfig, HostPort, Security};
 
 /// What a connection is used for. Brokers answer the requests of a connection in order, so a request that
 /// waits at the broker delays all later ones.
@@ -29,6 +29,7 @@ pub(crate) enum Purpose {
 pub(crate) struct Pool {
     runtime: Runtime,
     config: Arc<ClientConfig>,
+    pub(crate) security: Security,
     slots: Shared<Slots>,
 }
 
@@ -42,8 +43,8 @@ struct Slot {
 }
 
 impl Pool {
-    pub(crate) fn new(runtime: &Runtime, config: Arc<ClientConfig>) -> Pool {
-        Pool { runtime: runtime.clone(), config, slots: runtime.shared(BTreeMap::new()) }
+    pub(crate) fn new(runtime: &Runtime, config: Arc<ClientConfig>, security: Security) -> Pool {
+        Pool { runtime: runtime.clone(), config, security, slots: runtime.shared(BTreeMap::new()) }
     }
 
     /// The connection to `address` for `purpose`, which is opened if there is no working one.
@@ -65,7 +66,7 @@ impl Pool {
             lane: self.config.lane,
             ..RpcConfig::new(&self.config.client_id)
         };
-        match RpcClient::connect_with(&self.runtime, &address.host, address.port, &config).await {
+        match self.security.connect(&self.runtime, address, config).await {
             Ok(connection) => {
                 slot.failures = 0;
                 slot.connection = Some(connection.clone());

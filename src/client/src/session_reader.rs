@@ -8,6 +8,7 @@ use milena_types::{ErrorCode, NodeId, Offset, PartitionIndex, TopicId, TopicName
 use milena_wire::messages::fetch_response::FetchResponse;
 
 use crate::consume::read;
+use crate::error::forbidden_topic;
 use crate::session_fetch::{self, FetchPosition, Key, Session};
 use crate::{Client, ClientError, FetchOptions, Fetched};
 
@@ -116,7 +117,7 @@ impl SessionReader {
         let (mut leaders, ask) = self.client.known_leaders(&all).await;
         if !ask.is_empty() {
             let ask: Vec<_> = ask.into_iter().collect();
-            self.client.ask_metadata(Some(&ask), false).await?;
+            forbidden_topic(&self.client.ask_metadata(Some(&ask), false).await?.1)?;
             leaders = self.client.known_leaders(&all).await.0;
         }
         let mut by_broker: BTreeMap<NodeId, BTreeMap<Key, FetchPosition>> = BTreeMap::new();

@@ -3,7 +3,7 @@
 use std::str::FromStr;
 use std::time::Duration;
 
-use milena_client::{Compression, HostPort, OffsetReset, ProducerConfig, TopicName};
+use milena_client::{Compression, HostPort, OffsetReset, ProducerConfig, SecuritySettings, TopicName};
 use milena_streams_core::{ErrorPolicy, OnError};
 
 use crate::StreamsError;
@@ -80,6 +80,8 @@ pub struct StreamsConfig {
     pub compression: Compression,
     /// `max.request.size`: the largest record of an output or changelog.
     pub max_request_bytes: usize,
+    /// `security.protocol`, `ssl.*` and `sasl.*`. If there are any, they replace the security of the client.
+    pub security: SecuritySettings,
 }
 
 impl Default for StreamsConfig {
@@ -107,6 +109,7 @@ impl Default for StreamsConfig {
             save_interval: Duration::from_secs(60),
             compression: Compression::None,
             max_request_bytes: 1 << 20,
+            security: SecuritySettings::default(),
         }
     }
 }
@@ -169,6 +172,7 @@ impl StreamsConfig {
                 ])?;
             }
             "max.request.size" => self.max_request_bytes = text.number()?,
+            _ if self.security.set(key, value) => {}
             _ => return Err(StreamsError::Config(format!("{key:?} is not a setting of a Streams instance"))),
         }
         Ok(())

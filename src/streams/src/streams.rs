@@ -32,7 +32,13 @@ impl Streams {
         config: StreamsConfig,
     ) -> Result<Streams, StreamsError> {
         config.check()?;
-        let (runtime, client, budget) = (client.runtime(), client.with_own_connections(), config.budget());
+        let (runtime, budget) = (client.runtime(), config.budget());
+        let client = if config.security.is_empty() {
+            client.with_own_connections()
+        } else {
+            let security = config.security.load(runtime).await;
+            client.with_other_security(security.map_err(|error| StreamsError::Config(error.to_string()))?)
+        };
         topics::check(&client, &topology, &config).await?;
         if let Some(count) = config.standby_replicas {
             topics::set_standby_replicas(&client, topology.application_id(), count).await?;

@@ -30,7 +30,7 @@ use milena_types::{
     ErrorCode, Instant, Isolation, LeaderEpoch, Offset, PartitionIndex, Timestamp, TopicName, TopicPartition,
 };
 
-use crate::{Client, CommittedOffsets, OffsetSpec};
+use crate::{Client, ClientError, CommittedOffsets, OffsetSpec};
 use commits::What;
 pub use config::{Assignor, ConsumerConfig, GroupProtocol, OffsetReset};
 pub use error::ConsumerError;
@@ -461,6 +461,15 @@ impl Committer {
 }
 
 impl Inner {
+    /// Shows the application an error of a background job if repeating the job cannot help.
+    fn report_denial(&self, error: &ClientError) {
+        if error.is_denied() {
+            let now = self.client.runtime.clock.now();
+            self.inbox.with_now(|inbox| inbox.warn(error.clone().into(), now));
+            self.wake();
+        }
+    }
+
     /// Starts a task. If it panics, or the runtime ends, the consumer is closed instead of waiting for it
     /// forever.
     fn spawn(self: &Arc<Self>, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {

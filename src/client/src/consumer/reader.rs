@@ -14,6 +14,7 @@ use super::partition::Start;
 use super::{Inner, positions};
 use crate::backoff::backoff;
 use crate::consume::read_with_epochs;
+use crate::error::forbidden_topic;
 use crate::metadata::Leader;
 use crate::pool::Purpose;
 use crate::session_fetch::{self, FetchLimits, FetchPosition, Key, Session};
@@ -182,6 +183,7 @@ impl Reader {
             self.rests.remove(&job);
             return;
         };
+        self.inner.report_denial(&error);
         let runtime = &self.inner.client.runtime;
         let config = &self.inner.client.config;
         let failures = self.rests.get(&job).map_or(0, |rest| rest.failures);
@@ -196,6 +198,7 @@ impl Reader {
 async fn refresh(inner: Arc<Inner>, topics: Vec<TopicName>) -> Result<(), ClientError> {
     let create = inner.client.config.allow_auto_create_topics;
     let (_, missing) = inner.client.ask_metadata(Some(&topics), create).await?;
+    forbidden_topic(&missing)?;
     match missing.into_iter().next() {
         Some((topic, code)) => Err(ClientError::api(format!("asking about topic {topic}"), code.code())),
         None => Ok(()),

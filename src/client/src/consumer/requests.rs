@@ -19,6 +19,7 @@ use super::Inner;
 use super::driver::Answer;
 use super::membership::{Event, Standing};
 use crate::backoff::backoff;
+use crate::error::forbidden_topic;
 use crate::groups::check;
 use crate::{Client, ClientError};
 
@@ -82,7 +83,7 @@ async fn connect(inner: &Inner, group: &str) -> Result<RpcClient, ClientError> {
         lane: client.config.lane,
         ..RpcConfig::new(&client.config.client_id)
     };
-    Ok(RpcClient::connect_with(&client.runtime, &address.host, address.port, &config).await?)
+    client.connect(&address, config).await
 }
 
 /// Waits for an answer that may take as long as a rebalance.
@@ -235,7 +236,10 @@ pub(super) async fn count(inner: &Inner, topics: BTreeSet<TopicName>) -> Event {
                 let (counts, _) = client.partition_counts(&topics).await;
                 return Event::Counted(topics, counts);
             }
-            Err(error) => tracing::debug!("the leader of a group cannot count partitions: {error}"),
+            Err(error) => {
+                inner.report_denial(&error);
+                tracing::debug!("the leader of a group cannot count partitions: {error}");
+            }
         }
         if inner.control.with(|control| control.is_closed).await {
             return Event::Timer;
@@ -250,7 +254,9 @@ pub(super) async fn count(inner: &Inner, topics: BTreeSet<TopicName>) -> Event {
 /// Refreshes the metadata of `topics`.
 pub(super) async fn refresh(inner: &Inner, topics: &[TopicName]) {
     let create = inner.client.config.allow_auto_create_topics;
-    if let Err(error) = inner.client.ask_metadata(Some(topics), create).await {
+    let answer = inner.client.ask_metadata(Some(topics), create).await;
+    if let Err(error) = answer.and_then(|(_, errors)| forbidden_topic(&errors)) {
+        inner.report_denial(&error);
         tracing::debug!("the leader of a group cannot look for new partitions: {error}");
     }
 }
@@ -267,6 +273,7 @@ pub(super) async fn matching_topics(
             Some(names.filter(|name| matches(name)).collect())
         }
         Err(error) => {
+            inner.report_denial(&error);
             tracing::debug!("a consumer cannot list the topics: {error}");
             None
         }

@@ -22,11 +22,11 @@ use std::time::Duration;
 
 use milena_machine::exponential_backoff;
 use milena_probe::{always, buggify, sometimes};
-use milena_types::{ErrorCode, Instant, NodeId, ProducerEpoch, ProducerId, TopicPartition};
+use milena_types::{ErrorCode, Instant, NodeId, ProducerEpoch, ProducerId, TopicName, TopicPartition};
 
 use super::batch::{Batch, Payload, Stamp};
 use super::partition::{Identity, Partition};
-use crate::{Acks, ProduceError, ProducerConfig};
+use crate::{Acks, ClientError, ProduceError, ProducerConfig};
 
 /// A successful result for a record.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -564,6 +564,22 @@ impl<T> Core<T> {
             .collect();
         for (at, batch) in queued {
             self.fail(at, batch, error.clone(), &mut done);
+        }
+        done
+    }
+
+    /// Fails the queued batches of `topic`, which the user may not send.
+    pub fn deny_queued(&mut self, topic: &TopicName, denial: &ClientError) -> Vec<Completion<T>> {
+        let mut done = Vec::new();
+        let queued: Vec<_> = self
+            .partitions
+            .iter_mut()
+            .filter(|(at, _)| at.topic == *topic)
+            .flat_map(|(at, partition)| partition.queue.drain(..).map(|batch| (at.clone(), batch)))
+            .collect();
+        for (at, batch) in queued {
+            let error = denial.to_refusal(batch.ambiguous);
+            self.fail(at, batch, error, &mut done);
         }
         done
     }

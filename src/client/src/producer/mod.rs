@@ -223,7 +223,10 @@ impl Inner {
         let mut retry = self.client.retry(format!("asking about topic {topic}"));
         while let Err(error) = self.client.ensure_topic(topic).await {
             let waited = retry.after(error, Some(topic)).await;
-            waited.map_err(|error: ClientError| ProduceError::Blocked(error.to_string()))?;
+            waited.map_err(|error: ClientError| match error.is_denied() {
+                true => error.to_refusal(false),
+                false => ProduceError::Blocked(error.to_string()),
+            })?;
         }
         let cluster = self.client.partitions(topic).await;
         let all = i32::try_from(cluster.len()).unwrap_or(i32::MAX);

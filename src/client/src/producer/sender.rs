@@ -18,7 +18,7 @@ use milena_wire::{Records, Str};
 use super::Inner;
 use super::batch::encode;
 use super::core::{Answer, Core, Outgoing};
-use crate::error::is_stale_metadata;
+use crate::error::{is_forbidden, is_stale_metadata};
 use crate::metadata::Leader;
 use crate::{Acks, ClientError, ProduceError};
 
@@ -97,8 +97,22 @@ fn topic_ids(
 /// Requests the metadata of `topics`, at most once per retry backoff.
 async fn refresh(inner: Arc<Inner>, topics: BTreeSet<TopicName>) {
     let topics: Vec<TopicName> = topics.into_iter().collect();
-    if let Err(error) = inner.client.ask_metadata(Some(&topics), false).await {
-        tracing::debug!("metadata of {topics:?}: {error}");
+    let denied: Vec<(TopicName, ClientError)> = match inner.client.ask_metadata(Some(&topics), false).await {
+        Ok((_, errors)) => errors
+            .into_iter()
+            .filter(|(_, code)| is_forbidden(*code))
+            .map(|(topic, code)| {
+                (topic.clone(), ClientError::api(format!("asking about topic {topic}"), code.code()))
+            })
+            .collect(),
+        Err(error) if error.is_denied() => topics.into_iter().map(|topic| (topic, error.clone())).collect(),
+        Err(error) => {
+            tracing::debug!("metadata of {topics:?}: {error}");
+            Vec::new()
+        }
+    };
+    for (topic, error) in denied {
+        inner.complete(inner.core.with(|core| core.deny_queued(&topic, &error)).await);
     }
     inner.changed.notify_one();
     inner.client.runtime.sleep(inner.config.retry_backoff).await;

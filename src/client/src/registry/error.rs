@@ -34,10 +34,10 @@ pub enum RegistryError {
 impl RegistryError {
     /// Whether the same call may succeed later.
     pub fn is_retriable(&self) -> bool {
-        matches!(
-            self,
-            RegistryError::Unavailable(_) | RegistryError::Refused { status: 408 | 429 | 500.., .. }
-        )
+        match self {
+            RegistryError::Unavailable(error) => !matches!(error, milena_http::HttpError::Insecure(..)),
+            other => matches!(other, RegistryError::Refused { status: 408 | 429 | 500.., .. }),
+        }
     }
 
     pub(super) fn schema(error: impl ToString) -> RegistryError {

@@ -208,7 +208,27 @@ impl Registry {
         self.get(&format!("/schemas/{kind}/{id}")).await
     }
 
-    /// The same, parsed with its references and cached.
+    /// The subjects that have the schema with this id or GUID, also in a deleted version.
+    pub async fn subjects(&self, id: SchemaId) -> Result<Vec<String>, RegistryError> {
+        #[derive(Deserialize)]
+        struct Place {
+            context: String,
+            id: i32,
+        }
+        let places = match id {
+            SchemaId::Id(id) => vec![Place { context: ".".to_owned(), id }],
+            guid => self.get(&format!("/schemas/guids/{guid}/ids")).await?,
+        };
+        let mut subjects = Vec::new();
+        for Place { context, id } in places {
+            let scope = encode(&format!(":{context}:"));
+            let target = format!("/schemas/ids/{id}/subjects?deleted=true&subject={scope}");
+            subjects.extend(self.get::<Vec<String>>(&target).await?);
+        }
+        Ok(subjects)
+    }
+
+    /// The schema that has this id or GUID, parsed with its references and cached.
     pub async fn schema(&self, id: SchemaId) -> Result<Schema, RegistryError> {
         self.schemas.get_or(id, async { self.parse("", &self.source(id).await?).await }).await
     }
