@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use milena_client::{
     Acks, Assignor, ClientConfig, Compression, ConsumerConfig, Isolation, OffsetReset, ProducerConfig,
+    SecuritySettings,
 };
 use milena_connect_api::{Config, Problem};
 
@@ -50,7 +51,7 @@ impl Default for ClientSettings {
 /// Whether a key such as `producer.linger.ms` has an effect.
 pub(crate) fn is_supported(key: &str) -> bool {
     let config: Config = [(key, "")].into_iter().collect();
-    let is_of_client = ["producer.", "consumer."].iter().any(|client| key.starts_with(client));
+    let is_of_client = ["producer.", "consumer.", "admin."].iter().any(|client| key.starts_with(client));
     is_of_client && ClientSettings::default().apply(&config, "").unsupported.is_empty()
 }
 
@@ -65,6 +66,8 @@ impl ClientSettings {
             let Some((client, rest)) = key.split_once('.') else { continue };
             let (Some(name), value) = (rest.strip_prefix(infix), value.trim()) else { continue };
             let result = match client {
+                // `security::problems` checks these, without showing their values
+                "producer" | "consumer" | "admin" if SecuritySettings::is_key(name) => Ok(()),
                 "producer" => self.set_producer(name, value),
                 "consumer" => self.set_consumer(name, value),
                 "admin" => Err(None),
@@ -163,7 +166,6 @@ fn set_client(client: &mut ClientConfig, name: &str, value: &str) -> Result<(), 
         "request.timeout.ms" => client.request_timeout = millis(value)?,
         "metadata.max.age.ms" => client.metadata_max_age = millis(value)?,
         "retry.backoff.ms" => client.retry_backoff = millis(value)?,
-        "security.protocol" => choice(value, &[("PLAINTEXT", ())], "only PLAINTEXT is supported")?,
         _ => return Err(None),
     }
     Ok(())

@@ -18,7 +18,8 @@ pub(crate) trait Failure: ToString + Sized {
 
 impl Failure for ClientError {
     fn is_temporary(&self) -> bool {
-        !matches!(self, ClientError::Api { .. } | ClientError::Batch(_)) || self.is_retriable()
+        !(matches!(self, ClientError::Api { .. } | ClientError::Batch(_)) || self.is_denied())
+            || self.is_retriable()
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_client::{Client, ClientError};
+use milena_client::{Client, ClientError, HostPort};
 use milena_rpc::{RpcClient, RpcConfig};
 use milena_runtime::{Lane, select};
 use milena_types::{ErrorCode, Instant};
@@ -50,7 +50,7 @@ struct Group {
 /// Keeps the membership until the worker stops and its tasks have ended.
 pub(crate) async fn run(worker: Arc<Inner>) {
     let mut group = Group {
-        client: worker::client(&worker.runtime, &worker.config, Lane::Control),
+        client: worker::client(&worker.runtime, &worker.login, Lane::Control),
         group_id: Str::copy_from(&worker.config.group),
         member_id: Str::default(),
         connection: None,
@@ -125,7 +125,8 @@ impl Group {
             ..RpcConfig::new("milena-connect")
         };
         let port = u16::try_from(found.port).unwrap_or_default();
-        let connection = RpcClient::connect_with(&self.worker.runtime, &found.host, port, &config).await?;
+        let connection =
+            self.client.connect(&HostPort { host: found.host.to_string(), port }, config).await?;
         Ok(self.connection.insert(connection).clone())
     }
 

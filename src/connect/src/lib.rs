@@ -18,6 +18,7 @@ mod plugins;
 mod reporter;
 mod rest;
 mod secrets;
+mod security;
 mod settings;
 mod store;
 mod supervisor;

@@ -3,13 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_client::{HostPort, TopicName};
+use milena_access::ClusterLogin;
+use milena_client::{HostPort, SecuritySettings, TopicName};
 use milena_config::{ConfigSources, Endpoint, HttpConfig, Origin, Setting, Settings, broker_key};
 use milena_connect_api::{Config, Error, Key, KeyType, Problem};
 use milena_connect_convert::{Converter, DEFAULT_HEADER_CONVERTER};
 
 use crate::clients::{self, ClientSettings};
 use crate::secrets::{NoSources, Providers};
+use crate::security;
 
 const JSON: &str = "org.apache.kafka.connect.json.JsonConverter";
 
@@ -63,6 +65,7 @@ const PREFIXES: &[&str] = &[
     "offset.storage.",
     "status.storage.",
     "milena.http.",
+    "listeners.https.",
 ];
 
 /// Why a worker cannot start, in one sentence.
@@ -89,6 +92,8 @@ pub struct WorkerConfig {
     pub listeners: Vec<Endpoint>,
     /// One sentence for each key that has no effect.
     pub warnings: Vec<String>,
+    /// A login that replaces `bootstrap` and the keys `security.protocol`, `ssl.*` and `sasl.*`.
+    pub login: Option<ClusterLogin>,
     pub(crate) values: Config,
     pub(crate) http: HttpConfig,
     pub(crate) providers: Providers,
@@ -105,8 +110,8 @@ pub struct WorkerConfig {
 }
 
 impl WorkerConfig {
-    /// Reads `settings`, of which later ones win; every key has a default. Fails for an invalid value, and for
-    /// security that is not supported. Config providers find nothing.
+    /// Reads `settings`, of which later ones win; every key has a default. Fails for an invalid value.
+    /// Config providers find nothing.
     pub fn new(settings: Vec<Setting>) -> Result<WorkerConfig, StartError> {
         WorkerConfig::with_sources(settings, Arc::new(NoSources))
     }
@@ -128,20 +133,23 @@ impl WorkerConfig {
 
     fn of(values: Config, providers: Providers) -> Result<WorkerConfig, Error> {
         let mut problems = values.problems("", KEYS);
-        problems.extend(unsupported_security(&values));
+        problems.extend(unsupported_extensions(&values));
+        problems.extend(security::problems(&values, &Config::default(), ""));
         problems.extend(ClientSettings::default().apply(&values, "").invalid);
         problems.extend(Converter::problems(&values));
         if let Some(problem) = problems.into_iter().next() {
             return Err(problem.into());
         }
+        security::settings(&values).parse().map_err(|error| Error::Fatal(error.to_string()))?;
         let millis = |key| values.parse(key).map(Duration::from_millis);
         let config = WorkerConfig {
-            bootstrap: items(&values, "bootstrap.servers", |text| text.parse().map_err(|e| format!("{e}")))?,
+            bootstrap: items(&values, "bootstrap.servers", broker)?,
             listeners: match values.get("listeners") {
                 Some(_) => items(&values, "listeners", listener)?,
                 None => vec![Endpoint { host: "127.0.0.1".to_owned(), port: 8083 }],
             },
             warnings: values.0.keys().filter(|key| !has_effect(key)).map(|key| ignored(key)).collect(),
+            login: None,
             http: http(&values)?,
             providers,
             group: values.parse("group.id")?,
@@ -157,6 +165,11 @@ impl WorkerConfig {
             values,
         };
         config.conflict().map_or(Ok(config), |message| Err(Error::Fatal(message.to_owned())))
+    }
+
+    /// `security.protocol`, `ssl.*` and `sasl.*`: the worker's own login.
+    pub fn security(&self) -> SecuritySettings {
+        security::settings(&self.values)
     }
 
     fn conflict(&self) -> Option<&'static str> {
@@ -186,10 +199,17 @@ fn items<T>(values: &Config, key: &str, parse: fn(&str) -> Result<T, String>) ->
     }
 }
 
+/// Kafka's clients ignore a protocol in front of the address.
+fn broker(text: &str) -> Result<HostPort, String> {
+    text.split_once("://").map_or(text, |(_, address)| address).parse().map_err(|error| format!("{error}"))
+}
+
 fn listener(text: &str) -> Result<Endpoint, String> {
     match text.split_once("://") {
-        Some((scheme, address)) if scheme.eq_ignore_ascii_case("http") => Endpoint::parse(address),
-        _ => Err("only http://host:port is supported".to_owned()),
+        Some((scheme, address)) if ["http", "https"].contains(&scheme.to_ascii_lowercase().as_str()) => {
+            Endpoint::parse(address)
+        }
+        _ => Err("expected http://host:port or https://host:port".to_owned()),
     }
 }
 
@@ -202,8 +222,21 @@ fn http(values: &Config) -> Result<HttpConfig, Error> {
     let origin = Origin::Environment("the worker's settings".into());
     let own =
         own.map(|(key, value)| Setting { key: key.clone(), value: value.clone(), origin: origin.clone() });
-    let http = Settings::from(own).and_then(|(settings, _)| HttpConfig::new(&settings));
-    http.map_err(|error| Error::Fatal(error.to_string()))
+    let is_https = |text: &&str| text.to_ascii_lowercase().starts_with("https:");
+    let listeners = values.list("listeners");
+    let https = if listeners.iter().any(is_https) { security::https(values, &origin) } else { Vec::new() };
+    let http =
+        Settings::from(https.into_iter().chain(own)).and_then(|(settings, _)| HttpConfig::new(&settings));
+    let http = http.map_err(|error| Error::Fatal(error.to_string()))?;
+    match listeners.iter().find(|text| is_https(text) != http.tls.is_some()) {
+        None => Ok(http),
+        Some(text) if is_https(text) => {
+            Err(Error::Fatal(format!("the listener {text} needs listeners.https.ssl.keystore.location")))
+        }
+        Some(text) => {
+            Err(Error::Fatal(format!("the listener {text} must be https, since a certificate is set")))
+        }
+    }
 }
 
 fn storage(values: &Config, what: &str) -> Result<StorageTopic, Error> {
@@ -221,18 +254,12 @@ fn storage(values: &Config, what: &str) -> Result<StorageTopic, Error> {
     })
 }
 
-/// Ignoring these keys would drop encryption or authentication.
-fn unsupported_security(values: &Config) -> impl Iterator<Item = Problem> {
-    let reason = |key: &str| match key {
-        "rest.extension.classes" if !values.list(key).is_empty() => {
-            Some("REST extensions are not supported; milena.http.users switches authentication on")
-        }
-        _ if key.ends_with("security.protocol") && !is_under_prefix(key) && !is(values, key, "PLAINTEXT") => {
-            Some("only PLAINTEXT is supported")
-        }
-        _ => None,
-    };
-    values.0.iter().filter_map(move |(key, value)| Some(Problem::invalid(key, value, reason(key)?)))
+/// Ignoring this key would drop authentication.
+fn unsupported_extensions(values: &Config) -> Option<Problem> {
+    const KEY: &str = "rest.extension.classes";
+    let reason =
+        "REST extensions are not supported; requests log in as Kafka users, or as those of milena.http.users";
+    values.get(KEY).filter(|_| !values.list(KEY).is_empty()).map(|value| Problem::invalid(KEY, value, reason))
 }
 
 fn is_under_prefix(key: &str) -> bool {
@@ -240,7 +267,10 @@ fn is_under_prefix(key: &str) -> bool {
 }
 
 fn has_effect(name: &str) -> bool {
-    KEYS.iter().any(|key| key.name == name) || is_under_prefix(name) || clients::is_supported(name)
+    KEYS.iter().any(|key| key.name == name)
+        || is_under_prefix(name)
+        || SecuritySettings::is_key(name)
+        || clients::is_supported(name)
 }
 
 fn ignored(key: &str) -> String {

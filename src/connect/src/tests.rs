@@ -66,9 +66,10 @@ fn replay<S: State>(entries: impl IntoIterator<Item = Entry>) -> S {
 #[test]
 fn a_worker_refuses_what_it_cannot_do_and_names_what_it_ignores() {
     for (text, reason) in [
-        ("security.protocol=SASL_SSL", "only PLAINTEXT"),
-        ("admin.security.protocol=SSL", "only PLAINTEXT"),
-        ("listeners=https://:8443", "only http://"),
+        ("security.protocol=SASL_SSL", "sasl.mechanism"),
+        ("admin.security.protocol=TLS", "The security of the admin"),
+        ("listeners=https://:8443", "needs listeners.https.ssl.keystore.location"),
+        ("listeners=http://:8083\nmilena.http.ssl.keystore.location=a.pem", "must be https"),
         ("rest.extension.classes=a.BasicAuth", "milena.http.users"),
         ("milena.http.user=ann:x", "is not a key"),
         ("value.converter=a.Missing", "could not be found"),

@@ -115,7 +115,8 @@ fn overrides(worker: &WorkerConfig, config: &Config) -> Vec<Problem> {
     }
     let unsupported =
         |key: &String| Problem::new(key, format!("The worker's client has no setting for {key}"));
-    refused.unsupported.iter().map(unsupported).chain(refused.invalid).collect()
+    let security = crate::security::problems(&worker.values, config, "override.");
+    refused.unsupported.iter().map(unsupported).chain(refused.invalid).chain(security).collect()
 }
 
 fn topic_problem(key: &str, name: &str) -> Option<Problem> {

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use milena_access::ClusterLogin;
 use milena_client::{Client, ClientConfig, PartitionIndex, TopicName};
 use milena_config::Endpoint;
 use milena_connect_api::{Config, Error, Plugin, Result};
@@ -17,6 +18,7 @@ use crate::group::Membership;
 use crate::plugins::Plugins;
 use crate::reporter::Reports;
 use crate::rest::Api;
+use crate::security::Role;
 use crate::settings::{DISABLED, StartError, StorageTopic, WorkerConfig};
 use crate::store::Store;
 use crate::store::configs::Configs;
@@ -34,6 +36,7 @@ const OFFSETS_INTERVAL: Duration = Duration::from_secs(30);
 pub struct Worker {
     inner: Arc<Inner>,
     servers: Vec<Server>,
+    scheme: &'static str,
     membership: Option<Task>,
     others: Vec<Task>,
 }
@@ -42,6 +45,7 @@ pub(crate) struct Inner {
     pub runtime: Runtime,
     pub config: WorkerConfig,
     pub plugins: Plugins,
+    pub login: ClusterLogin,
     pub client: Client,
     /// The advertised `host:port`.
     pub id: String,
@@ -68,23 +72,32 @@ pub(crate) struct Local {
 
 impl Worker {
     /// Binds the listeners, creates and reads the three topics, and starts to join the group. It waits for the
-    /// brokers as long as it takes, and answers requests with 503 until then. Fails if an address cannot be bound
-    /// or a topic is unusable.
+    /// brokers as long as it takes, and answers requests with 503 until then. Fails if an address cannot be bound,
+    /// the brokers refuse its login, or a topic is unusable.
     pub async fn start(
         runtime: &Runtime,
         config: WorkerConfig,
         plugins: Vec<Plugin>,
     ) -> std::result::Result<Worker, StartError> {
         let plugins = Plugins::without(plugins, &config.values.list(DISABLED)).map_err(StartError)?;
+        let login = match config.login.clone() {
+            Some(login) => login,
+            None => ClusterLogin::new(runtime, config.bootstrap.clone(), &config.security())
+                .await
+                .map_err(StartError)?,
+        };
+        let protection = login.protection(runtime, "connect", &config.http, &config.listeners).await;
+        let protection = protection.map_err(StartError)?;
         let (api, mut servers) = (Arc::new(Api(runtime.shared(None))), Vec::new());
         for at in &config.listeners {
-            let server = Server::start(runtime, at, &config.http, api.clone()).await;
+            let server =
+                Server::start_protected(runtime, at, &config.http, api.clone(), protection.clone()).await;
             servers.push(server.map_err(|error| StartError(error.to_string()))?);
         }
         let id = worker_id(&config, servers.first().map(Server::address));
         let mut logged = String::new();
         let inner = loop {
-            match Inner::load(runtime, &config, &plugins, &id).await {
+            match Inner::load(runtime, &config, &login, &plugins, &id).await {
                 Ok(inner) => break Arc::new(inner),
                 Err(Error::Retriable(reason)) if reason == logged => {}
                 Err(Error::Retriable(reason)) => {
@@ -104,12 +117,17 @@ impl Worker {
             runtime.spawn(Lane::Data, "connect offsets", follow_offsets(inner.clone())),
             runtime.spawn(Lane::Data, "connect reporter", reporter::run(inner.clone())),
         ];
-        Ok(Worker { inner, servers, membership, others })
+        Ok(Worker { inner, servers, scheme: protection.scheme(), membership, others })
     }
 
     /// The bound addresses of the REST API.
     pub fn addresses(&self) -> Vec<SocketAddr> {
         self.servers.iter().map(Server::address).collect()
+    }
+
+    /// `http` or `https`.
+    pub fn scheme(&self) -> &'static str {
+        self.scheme
     }
 
     /// Lets the tasks commit, for at most `task.shutdown.graceful.timeout.ms`, and leaves the group, so that other
@@ -138,8 +156,12 @@ fn worker_id(config: &WorkerConfig, bound: Option<SocketAddr>) -> String {
 }
 
 /// A client with connections of its own, for requests that wait at the broker.
-pub(crate) fn client(runtime: &Runtime, config: &WorkerConfig, lane: Lane) -> Client {
-    let settings = ClientConfig {
+pub(crate) fn client(runtime: &Runtime, login: &ClusterLogin, lane: Lane) -> Client {
+    login.client(runtime, client_config(lane))
+}
+
+fn client_config(lane: Lane) -> ClientConfig {
+    ClientConfig {
         client_id: "milena-connect".to_owned(),
         request_timeout: Duration::from_secs(8),
         connect_timeout: Duration::from_secs(5),
@@ -150,13 +172,18 @@ pub(crate) fn client(runtime: &Runtime, config: &WorkerConfig, lane: Lane) -> Cl
         allow_auto_create_topics: false,
         lane,
         ..ClientConfig::default()
-    };
-    Client::new(runtime, config.bootstrap.clone(), settings)
+    }
 }
 
 impl Inner {
-    async fn load(runtime: &Runtime, config: &WorkerConfig, plugins: &Plugins, id: &str) -> Result<Inner> {
-        let client = client(runtime, config, Lane::Data);
+    async fn load(
+        runtime: &Runtime,
+        config: &WorkerConfig,
+        login: &ClusterLogin,
+        plugins: &Plugins,
+        id: &str,
+    ) -> Result<Inner> {
+        let client = client(runtime, login, Lane::Data);
         let configs = Store::open(runtime, &client, &config.configs).await?;
         if configs.partitions().len() != 1 {
             return Err(Error::Fatal(format!("topic {} must have one partition", configs.name)));
@@ -168,6 +195,7 @@ impl Inner {
             runtime: runtime.clone(),
             config: config.clone(),
             plugins: plugins.clone(),
+            login: login.clone(),
             client,
             id: id.to_owned(),
             configs,
@@ -177,6 +205,23 @@ impl Inner {
             changed: Signal::new(),
             changing: Mutex::new(()),
         })
+    }
+
+    /// A client for the tasks of `connector`, with the login that the worker's keys and its overrides give `role`.
+    pub async fn client_of(&self, role: Role, connector: &Config, settings: &ClientConfig) -> Result<Client> {
+        let Some(own) = role.security(&self.config.values, connector) else {
+            return Ok(self.login.client(&self.runtime, settings.clone()));
+        };
+        let security = own.load(&self.runtime).await.map_err(|error| Error::Fatal(error.to_string()))?;
+        Ok(Client::with_security(&self.runtime, self.login.bootstrap.clone(), settings.clone(), security))
+    }
+
+    /// The client that creates the topics of `connector`, and changes the offsets of its group.
+    pub async fn admin_of(&self, connector: &Config) -> Result<Client> {
+        match Role::Admin.security(&self.config.values, connector) {
+            Some(_) => self.client_of(Role::Admin, connector, &client_config(Lane::Data)).await,
+            None => Ok(self.client.clone()),
+        }
     }
 
     pub fn update(&self, change: impl FnOnce(&mut Local)) {
@@ -201,7 +246,7 @@ impl Inner {
 }
 
 async fn follow_configs(worker: Arc<Inner>) {
-    let client = client(&worker.runtime, &worker.config, Lane::Data);
+    let client = client(&worker.runtime, &worker.login, Lane::Data);
     loop {
         if let Err(error) = worker.configs.fetch(&client, PartitionIndex(0), Duration::from_secs(2)).await {
             tracing::warn!("Connect cannot read its configurations: {error}");

@@ -1,6 +1,7 @@
 //! What a core receives and returns.
 
 use bytes::Bytes;
+use milena_access::{Grants, Need, SubjectUse};
 use milena_http::{Method, Target};
 use milena_types::Timestamp;
 use serde::Serialize;
@@ -8,13 +9,24 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
 use crate::error::{ApiError, Code, Result};
+use crate::rule::Rule;
 use crate::subject;
 
 /// The state of one topic, and the rules for requests about it.
 pub(crate) trait Core: Send + 'static {
     /// Applies a record of the topic. An error says why the record is skipped.
     fn apply(&mut self, entry: &Entry, time: Timestamp) -> std::result::Result<(), String>;
+    /// The permissions that `call` needs in this state.
+    fn rule(&self, call: &Call) -> Rule;
     fn decide(&self, call: &Call) -> Result<Decision>;
+
+    /// Checks the permissions against the same state that the decision sees, since aliases and references change.
+    fn decide_if_allowed(&self, call: &Call) -> Result<Decision> {
+        if !call.grants.is_unlimited() {
+            self.rule(call).check(call)?;
+        }
+        self.decide(call)
+    }
 }
 
 /// The key and value of a record.
@@ -103,6 +115,10 @@ pub(crate) struct Call {
     /// The context in the prefix `/contexts/NAME` of the path.
     pub context: Option<String>,
     pub now: Timestamp,
+    /// What the user may do.
+    pub grants: Grants,
+    /// Whether a permission that was not asked about counts as denied.
+    pub is_last_attempt: bool,
     body: Bytes,
 }
 
@@ -114,7 +130,7 @@ impl Call {
             _ => None,
         };
         let method = if method == Method::HEAD { Method::GET } else { method };
-        Ok(Call { method, target, context, now, body })
+        Ok(Call { method, target, context, now, grants: Grants::UNLIMITED, is_last_attempt: true, body })
     }
 
     /// The path after the context prefix.
@@ -125,6 +141,11 @@ impl Call {
     /// The full name of the subject `name` in this request.
     pub fn subject(&self, name: &str) -> String {
         subject::within(self.context.as_deref().unwrap_or(subject::DEFAULT_CONTEXT), name)
+    }
+
+    /// Whether the user may read the subject with this full name.
+    pub fn may_read(&self, subject: &str) -> bool {
+        self.grants.is_unlimited() || self.grants.allows(&Need::subject(SubjectUse::Read, subject))
     }
 
     pub fn flag(&self, name: &'static str) -> bool {

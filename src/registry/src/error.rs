@@ -4,9 +4,12 @@
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Code {
     BadRequest = 400,
+    Unauthorized = 401,
     NotFound = 404,
     MethodNotAllowed = 405,
     NoBody = 422,
+    Unavailable = 503,
+    Forbidden = 40301,
     SubjectNotFound = 40401,
     VersionNotFound = 40402,
     SchemaNotFound = 40403,
@@ -36,6 +39,8 @@ pub(crate) enum Code {
     Store = 50001,
     TimedOut = 50002,
     KeyGeneration = 50070,
+    /// The brokers must be asked about further permissions. No client sees it.
+    Undecided = 50099,
 }
 
 impl Code {

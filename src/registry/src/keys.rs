@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use milena_access::{Operation, SubjectUse};
 use milena_types::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -12,6 +13,7 @@ use crate::call::{
 };
 use crate::contract::is_name;
 use crate::error::{ApiError, Code, Result};
+use crate::rule::Rule;
 use crate::subject::{self, TENANT};
 
 pub(crate) const TOPIC: &str = "_dek_registry_keys";
@@ -106,6 +108,26 @@ impl Core for Keys {
             (other, _) => return Err(format!("unknown key type {other:?}")),
         }
         Ok(())
+    }
+
+    fn rule(&self, call: &Call) -> Rule {
+        let path = call.path();
+        let ["dek-registry", "v1", "keks", path @ ..] = &path[..] else { return Rule::NoRoute };
+        let of = |usage, subject: &str| Rule::subject(usage, &call.subject(subject));
+        match (call.method.as_str(), path) {
+            // serialisers read the description of a key encryption key, which holds no key
+            ("GET", [_]) => Rule::ANYONE,
+            ("GET", [] | [_, "deks"]) => Rule::cluster(Operation::Describe),
+            ("GET", [_, "deks", subject, ..]) => of(SubjectUse::ReadKeys, subject),
+            // replacing a key can make records unreadable
+            ("POST", [_, "deks", ..]) if call.flag("rewrap") => Rule::cluster(Operation::Alter),
+            ("POST", [_, "deks", subject]) => of(SubjectUse::Register, subject),
+            ("POST", [_, "deks"]) => {
+                of(SubjectUse::Register, &call.body().map_or(String::new(), |dek: Dek| dek.subject))
+            }
+            ("POST" | "PUT" | "DELETE", _) => Rule::cluster(Operation::Alter),
+            _ => Rule::NoRoute,
+        }
     }
 
     fn decide(&self, call: &Call) -> Result<Decision> {

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_client::{Client, ClientConfig, HostPort};
+use milena_access::{Caller, ClusterLogin};
+use milena_client::{Client, ClientConfig};
 use milena_config::RegistryConfig;
 use milena_http::{Request, Response, Service, StatusCode, response};
 use milena_runtime::{BoxFuture, Lane, Runtime};
@@ -30,8 +31,12 @@ pub struct Registry {
 }
 
 impl Registry {
-    /// An instance for the cluster of `bootstrap`. Requests wait until it has read its topic to the end.
-    pub fn start(runtime: &Runtime, bootstrap: Vec<HostPort>, config: &RegistryConfig) -> Arc<Registry> {
+    /// An instance for `cluster`: its addresses, or a login. Requests wait until it has read its topic to the end.
+    pub fn start(
+        runtime: &Runtime,
+        cluster: impl Into<ClusterLogin>,
+        config: &RegistryConfig,
+    ) -> Arc<Registry> {
         let settings = ClientConfig {
             client_id: "milena-registry".to_owned(),
             request_timeout: Duration::from_secs(5),
@@ -43,7 +48,7 @@ impl Registry {
             allow_auto_create_topics: false,
             ..ClientConfig::default()
         };
-        let client = Client::new(runtime, bootstrap, settings);
+        let client = cluster.into().client(runtime, settings);
         let topic =
             |name| Topic { client: client.clone(), name, replication_factor: config.replication_factor };
         let level = config.compatibility_level.parse().unwrap_or_default();
@@ -69,13 +74,17 @@ impl Registry {
         registry
     }
 
-    /// Creates the topic if necessary and reads it to its end. Waits for the brokers as long as it takes.
+    /// Creates the topic if necessary and reads it to its end. Waits for the brokers as long as it takes,
+    /// unless they refuse the registry's login or deny it the topic.
     pub async fn load(&self) -> Result<(), UnusableTopic> {
         let mut logged = String::new();
         loop {
             match self.schemas.catch_up().await {
                 Ok(()) => return Ok(()),
                 Err(TopicError::Unusable(error)) => return Err(error),
+                Err(TopicError::Client(error)) if error.is_denied() => {
+                    return Err(UnusableTopic(error.to_string()));
+                }
                 Err(error) if error.to_string() == logged => {}
                 Err(error) => {
                     logged = error.to_string();
@@ -87,6 +96,7 @@ impl Registry {
     }
 
     async fn answer(&self, request: Request) -> Result<Decision, ApiError> {
+        let caller = Caller::of(&request);
         let (head, body) = request.into_parts();
         let target = head.uri.path_and_query().map_or("/", |target| target.as_str());
         let call = Call::new(head.method, target, body, self.runtime.clock.wall())?;
@@ -104,8 +114,8 @@ impl Registry {
                 reply(&json!({ "version": env!("CARGO_PKG_VERSION"), "commitId": "unknown" }))
             }
             ("GET", ["v1", "metadata", "deployment"]) => reply(&json!({ "attributes": [] })),
-            (_, ["dek-registry", ..]) => self.keys.answer(&call).await,
-            _ => self.schemas.answer(&call).await,
+            (_, ["dek-registry", ..]) => self.keys.answer_to(&caller, call).await,
+            _ => self.schemas.answer_to(&caller, call).await,
         }
     }
 }

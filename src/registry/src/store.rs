@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use milena_access::{Caller, Denial};
 use milena_client::{Fetched, OffsetSpec, Record};
 use milena_runtime::Runtime;
 use milena_runtime::sync::Mutex;
@@ -18,6 +19,8 @@ use crate::topic::{Topic, TopicError};
 const READ_PATIENCE: Duration = Duration::from_secs(2);
 /// The time limit of a request that needs the brokers.
 const WRITE_PATIENCE: Duration = Duration::from_secs(15);
+/// How often permissions are asked for while other writers change what a request needs.
+const PERMISSION_ATTEMPTS: u32 = 3;
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
 pub(crate) struct Store<C> {
@@ -56,13 +59,48 @@ impl From<TopicError> for ApiError {
     }
 }
 
+impl From<Denial> for ApiError {
+    fn from(denial: Denial) -> ApiError {
+        let code = match denial {
+            Denial::Unauthenticated => Code::Unauthorized,
+            Denial::Forbidden(_) => Code::Forbidden,
+            Denial::Unavailable(_) => Code::Unavailable,
+        };
+        code.with(denial.to_string())
+    }
+}
+
 impl<C: Core> Store<C> {
     pub fn new(runtime: &Runtime, topic: Topic, core: C) -> Store<C> {
         let state = State { core, topic_id: None, position: Offset::ZERO, health: Health::Loading };
         Store { runtime: runtime.clone(), topic, state: Mutex::new(state), writer: Mutex::new(()) }
     }
 
-    pub async fn answer(&self, call: &Call) -> Result<Decision, ApiError> {
+    /// Answers with the permissions of `caller`, and writes changes and denials to the audit log.
+    pub async fn answer_to(&self, caller: &Caller, mut call: Call) -> Result<Decision, ApiError> {
+        let mut attempts = 0;
+        loop {
+            attempts += 1;
+            if caller.is_limited() {
+                let rule = self.state.lock().await.core.rule(&call);
+                call.grants = caller.grants(rule.needs()).await?;
+                call.is_last_attempt = attempts == PERMISSION_ATTEMPTS;
+            }
+            match self.answer(&call).await {
+                Err(error) if error.code == Code::Undecided => {}
+                Err(error) if error.code == Code::Forbidden => {
+                    return Err(caller.forbid(error.message).into());
+                }
+                Ok(decision) if !decision.records.is_empty() => {
+                    caller.audit(format_args!("stored in topic {}", self.topic.name));
+                    return Ok(decision);
+                }
+                answer => return answer,
+            }
+        }
+    }
+
+    async fn answer(&self, call: &Call) -> Result<Decision, ApiError> {
         let mut health = self.state.lock().await.health;
         if health == Health::Current
             && !matches!(self.runtime.timeout(READ_PATIENCE, self.catch_up()).await, Ok(Ok(())))
@@ -73,7 +111,7 @@ impl<C: Core> Store<C> {
         let mut decided = None;
         if health != Health::Loading {
             let state = self.state.lock().await;
-            match state.core.decide(call) {
+            match state.core.decide_if_allowed(call) {
                 Ok(decision) if decision.records.is_empty() => return Ok(decision),
                 decision if health == Health::Current => decided = Some((state.position, decision?)),
                 // serialisers probe paths that are not served, and must not stall on that in an outage
@@ -103,7 +141,7 @@ impl<C: Core> Store<C> {
                 let state = self.state.lock().await;
                 match decided.take() {
                     Some((end, decision)) if end == state.position => (end, decision),
-                    _ => (state.position, state.core.decide(call)?),
+                    _ => (state.position, state.core.decide_if_allowed(call)?),
                 }
             };
             if decision.records.is_empty() || self.append(end, &decision.records, call).await? {

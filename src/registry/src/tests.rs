@@ -163,3 +163,54 @@ proptest! {
         schemas.send_to_both("GET /schemas?subjectPrefix=:*:&deleted=true").unwrap();
     }
 }
+
+/// A user with every operation on the topic `own`, and none on other topics or the cluster.
+fn as_owner(world: &mut World<Schemas>, request: &str) -> Result<Value> {
+    let (method, rest) = request.split_once(' ').unwrap();
+    let (target, body) = rest.split_once(' ').unwrap_or((rest, ""));
+    let mut call = Call::new(method.parse().unwrap(), target, body.to_owned().into(), NOW)?;
+    call.grants = milena_access::Grants::default();
+    call.grants.learn(milena_types::TopicName::new("own").ok(), i32::MAX);
+    let decision = world.core.decide_if_allowed(&call)?;
+    decision.records.into_iter().for_each(|record| assert!(world.append(record)));
+    Ok(serde_json::from_slice(&decision.reply.unwrap_or_default()).unwrap_or_default())
+}
+
+#[test]
+fn a_user_reaches_other_subjects_neither_by_id_nor_by_alias_or_reference() {
+    let schema = |name: &str, field: &str, references: Value| {
+        let text = json!({ "type": "record", "name": name, "fields": [{ "name": "f", "type": field }] });
+        json!({ "schema": text.to_string(), "references": references })
+    };
+    let to_secret = json!([{ "name": "Secret", "subject": "secret-value", "version": 1 }]);
+    let world = &mut World::<Schemas>::default();
+    world
+        .send(&format!("POST /subjects/secret-value/versions {}", schema("Secret", "int", json!([]))))
+        .unwrap();
+    as_owner(world, &format!("POST /subjects/own-value/versions {}", schema("Own", "int", json!([]))))
+        .unwrap();
+    as_owner(world, r#"PUT /config/:.c:own-value {"alias":":.:secret-value"}"#).unwrap();
+    let guid = world.send("GET /schemas/ids/1").unwrap()["guid"].as_str().unwrap().to_owned();
+    let referring = format!("POST /subjects/own-key/versions {}", schema("Key", "Secret", to_secret));
+    for request in [
+        "GET /subjects/secret-value/versions/1",
+        "GET /schemas/ids/1?subject=own-value",
+        &format!("GET /schemas/guids/{guid}"),
+        "GET /contexts/c/subjects/own-value/versions/1",
+        "DELETE /subjects/:.c:own-value",
+        &referring,
+        r#"PUT /config {"compatibility":"NONE"}"#,
+        r#"PUT /config/:.__GLOBAL: {"compatibility":"NONE"}"#,
+        r#"PUT /mode/own-value {"mode":"IMPORT"}"#,
+    ] {
+        assert_eq!(as_owner(world, request).unwrap_err().code, Code::Forbidden, "{request}");
+    }
+    assert_eq!(as_owner(world, "GET /subjects").unwrap(), json!(["own-value"]));
+    assert_eq!(as_owner(world, "GET /schemas").unwrap().as_array().unwrap().len(), 1);
+    assert_eq!(as_owner(world, "GET /schemas/ids/2/subjects").unwrap(), json!(["own-value"]));
+    // once an administrator has made it part of the user's schema, that version can be read
+    world.send(&referring).unwrap();
+    as_owner(world, "GET /subjects/secret-value/versions/1").unwrap();
+    as_owner(world, &referring).unwrap();
+    assert_eq!(as_owner(world, "GET /subjects/secret-value/versions").unwrap_err().code, Code::Forbidden);
+}

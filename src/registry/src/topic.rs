@@ -25,7 +25,7 @@ const UNCOMPRESSED_RECORDS_MAX: usize = 100;
 /// The registry cannot keep its data in the topic until an operator acts. The message says how.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("{0}")]
-pub struct UnusableTopic(String);
+pub struct UnusableTopic(pub(crate) String);
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TopicError {

@@ -1,5 +1,6 @@
 //! Why a statement fails.
 
+use milena_access::Denial;
 use milena_client::registry::RegistryError;
 use milena_client::{ClientError, ProduceError};
 use milena_sql_core::SqlError;
@@ -17,6 +18,9 @@ pub enum Error {
     /// An `ASSERT` statement does not hold.
     #[error("{0}")]
     Assertion(String),
+    /// The user's login is no longer valid, or the ACLs forbid the statement.
+    #[error("{0}.")]
+    Denied(Denial),
 }
 
 pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
@@ -42,8 +46,18 @@ pub(crate) use refuse;
 impl From<ClientError> for Error {
     fn from(error: ClientError) -> Error {
         match error.code() {
+            _ if error.is_denied() => Error::new(error.to_string()),
             Some(_) if !error.is_retriable() => Error::new(error.to_string()),
             _ => Error::Unavailable(error.to_string()),
+        }
+    }
+}
+
+impl From<Denial> for Error {
+    fn from(denial: Denial) -> Error {
+        match denial {
+            Denial::Unavailable(_) => Error::Unavailable(denial.to_string()),
+            _ => Error::Denied(denial),
         }
     }
 }

@@ -16,6 +16,7 @@ mod error;
 mod format;
 mod insert;
 mod log;
+mod permissions;
 mod plan;
 mod prepare;
 mod query;

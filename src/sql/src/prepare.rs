@@ -255,6 +255,7 @@ pub async fn prepare(
         if crate::settings::is_internal(query.sink.topic.as_str()) {
             refuse!("A query cannot write to the read-only topic {}.", query.sink.topic);
         }
+        services.require(crate::permissions::of_persistent(query)).await?;
         let like = check_inputs(&query.plan, around).await?;
         row_writer(services, &query.sink).await?;
         ensure_topic(services, &query.sink, Some(like)).await?;

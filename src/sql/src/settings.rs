@@ -213,7 +213,7 @@ impl Default for Settings {
 
 impl Settings {
     /// Changes one setting. Returns false if the key has no effect here. Fails for an invalid value, and for keys of
-    /// encryption and authentication, which must not be ignored.
+    /// encryption and authentication, which must not be ignored: they belong in the server's login and in the URLs.
     pub fn set(&mut self, key: &str, value: &str) -> Result<bool, Error> {
         let invalid = |why: &dyn std::fmt::Display| Error::new(format!("{key}: {why}"));
         let is_security = ["ssl.", "sasl.", "authentication.", "basic.auth", "ksql.security."]
@@ -242,7 +242,7 @@ impl Settings {
             }
             _ if is_security || (key.ends_with("security.protocol") && value != "PLAINTEXT") => {
                 return Err(invalid(
-                    &"TLS and SASL are not supported; milena.http.users protects the REST API",
+                    &"this key is not supported; see security.protocol, ssl.*, sasl.* and milena.http.*",
                 ));
             }
             _ if check_key(key).is_ok() => {

@@ -81,8 +81,12 @@ impl Settings {
             None if is_used => return Err(Invalid::new("basic.auth.user.info", "Expected name:password")),
             user => user.filter(|_| is_used),
         };
+        let others = config.0.clone().into_iter().filter(|(key, _)| key.starts_with("bearer.auth."));
+        let tls = config.under("schema.registry.").0.into_iter().filter(|(key, _)| key.starts_with("ssl."));
+        let others: BTreeMap<String, String> = others.chain(tls).collect();
         let url = |text: &str| {
             let url: Url = text.parse().map_err(|error| Invalid::new(keys::URL, error))?;
+            let url = url.with_settings(&others).map_err(|reason| Invalid::new(keys::URL, reason))?;
             Ok(if let Some((name, password)) = user { url.with_user(name, password) } else { url })
         };
         let urls: Vec<_> =

@@ -3,11 +3,13 @@
 mod connectors;
 mod offsets;
 mod plugins;
+mod rules;
 mod status;
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use milena_access::{Caller, Need};
 use milena_connect_api::Error;
 use milena_http::{Request, Response, Service, StatusCode, Target, encode, header, response};
 use milena_runtime::{BoxFuture, Shared};
@@ -60,6 +62,14 @@ impl Api {
     async fn answer(&self, request: &Request) -> Answer {
         let target = request.uri().path_and_query().and_then(|target| Target::parse(target.as_str()));
         let target = target.ok_or_else(|| bad_request("The path is not UTF-8"))?;
+        let caller = Caller::of(request);
+        if let Some(operation) = rules::operation(request.method().as_str(), &target) {
+            let allowed = caller.require(&[Need::cluster(operation)]).await;
+            allowed.map_err(|denial| Refusal(denial.status(), denial.to_string()))?;
+        }
+        if !request.method().is_safe() {
+            caller.audit(format_args!("administers connectors"));
+        }
         let worker = self.0.with_now(|worker| worker.clone());
         match (worker.as_deref(), request.method().as_str(), &target.segments()[..]) {
             (worker, "GET", ["health"]) => Ok(health(worker)),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use milena_client::{
-    ClientError, CommittedOffset, CommittedOffsets, Offset, PartitionIndex, TopicName, TopicPartition,
+    Client, ClientError, CommittedOffset, CommittedOffsets, Offset, PartitionIndex, TopicName, TopicPartition,
 };
 use milena_connect_api::{Config, Offsets, Open, SourceOffset};
 use milena_http::StatusCode;
@@ -42,7 +42,8 @@ pub(super) async fn get(worker: &Inner, name: &str) -> Answer {
     let (config, is_sink) = resolve(worker, name).await?;
     let mut offsets = Offsets::new();
     if is_sink {
-        let found = worker.client.committed_offsets(&[sink_group(name, &config)]).await.map_err(failed)?;
+        let admin = worker.admin_of(&config).await?;
+        let found = admin.committed_offsets(&[sink_group(name, &config)]).await.map_err(failed)?;
         for (at, committed) in found.into_values().next().transpose().map_err(failed)?.unwrap_or_default() {
             offsets.push(SourceOffset {
                 partition: json!({ "kafka_topic": at.topic.as_str(), "kafka_partition": at.partition.get() }),
@@ -108,7 +109,7 @@ async fn modify(worker: &Inner, name: &str, offsets: Option<Offsets>) -> Result<
         Refusal(StatusCode::CONFLICT, "The tasks have not stopped yet; try again later".to_owned())
     })?;
     match is_sink {
-        true => modify_sink(worker, &sink_group(name, &config), offsets).await,
+        true => modify_sink(&worker.admin_of(&config).await?, &sink_group(name, &config), offsets).await,
         false => modify_source(worker, name, &config, offsets).await,
     }
 }
@@ -142,9 +143,9 @@ async fn modify_source(
     Ok(())
 }
 
-async fn modify_sink(worker: &Inner, group: &str, offsets: Option<Offsets>) -> Result<(), Refusal> {
+async fn modify_sink(admin: &Client, group: &str, offsets: Option<Offsets>) -> Result<(), Refusal> {
     let Some(offsets) = offsets else {
-        return match worker.client.delete_groups(&[group]).await.map_err(failed)?.remove(group) {
+        return match admin.delete_groups(&[group]).await.map_err(failed)?.remove(group) {
             Some(Err(error)) if error.code() != Some(ErrorCode::GroupIdNotFound) => Err(failed(error)),
             _ => Ok(()),
         };
@@ -156,8 +157,8 @@ async fn modify_sink(worker: &Inner, group: &str, offsets: Option<Offsets>) -> R
             (at, None) => _ = deleted.insert(at),
         }
     }
-    let mut refused = worker.client.alter_offsets(group, &altered).await.map_err(failed)?;
-    match worker.client.delete_offsets(group, &deleted).await {
+    let mut refused = admin.alter_offsets(group, &altered).await.map_err(failed)?;
+    match admin.delete_offsets(group, &deleted).await {
         Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => {}
         result => refused.extend(result.map_err(failed)?),
     }

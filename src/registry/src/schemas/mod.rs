@@ -6,6 +6,7 @@ mod parse;
 mod read;
 mod record;
 mod register;
+mod rules;
 mod settings;
 mod state;
 
@@ -14,11 +15,16 @@ use serde_json::json;
 
 use crate::call::{Call, Core, Decision, Entry, reply, version_number};
 use crate::error::Result;
+use crate::rule::Rule;
 pub(crate) use state::Schemas;
 
 impl Core for Schemas {
     fn apply(&mut self, entry: &Entry, time: Timestamp) -> std::result::Result<(), String> {
         self.replay(entry, time)
+    }
+
+    fn rule(&self, call: &Call) -> Rule {
+        self.rule_for(call)
     }
 
     fn decide(&self, call: &Call) -> Result<Decision> {

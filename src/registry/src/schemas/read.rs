@@ -100,7 +100,8 @@ impl Schemas {
         for stored in self.all().filter(|stored| subject::has_prefix(&stored.subject, &prefix)) {
             *is_deleted.entry(&stored.subject).or_insert(true) &= stored.deleted;
         }
-        call.page(is_deleted.into_iter().filter(|(_, deleted)| call.shows(*deleted)).map(|(name, _)| name))
+        is_deleted.retain(|name, deleted| call.shows(*deleted) && call.may_read(name));
+        call.page(is_deleted.into_keys())
     }
 
     pub(super) fn list_versions(&self, call: &Call, subject: &str) -> Result<Decision> {
@@ -115,7 +116,7 @@ impl Schemas {
     pub(super) fn list_schemas(&self, call: &Call) -> Result<Decision> {
         let prefix = call.subject(call.text("subjectPrefix"));
         let mut aliases: BTreeMap<String, Vec<&String>> = BTreeMap::new();
-        for (name, config) in &self.configs {
+        for (name, config) in self.configs.iter().filter(|(name, _)| call.may_read(name)) {
             if config.alias.is_some() && call.flag("aliases") && subject::has_prefix(name, &prefix) {
                 aliases.entry(self.resolve_alias(name.clone())).or_default().push(name);
             }
@@ -123,6 +124,7 @@ impl Schemas {
         let is_wanted = |name: &str| subject::has_prefix(name, &prefix) || aliases.contains_key(name);
         let mut found: Vec<&Stored> =
             self.all().filter(|one| call.shows(one.deleted) && is_wanted(&one.subject)).collect();
+        found.retain(|one| call.may_read(&one.subject));
         if call.flag("latestOnly") {
             found =
                 found.chunk_by(|a, b| a.subject == b.subject).filter_map(|all| all.last().copied()).collect();
@@ -167,12 +169,12 @@ impl Schemas {
         let id: i32 = id.parse().map_err(|_| call.not_found())?;
         // each context has its own ids; the subject says which context is meant
         let scope = self.resolve_alias(call.subject(call.text("subject")));
-        let in_subject =
-            |name: String| self.with_id(subject::context(&name), id).find(|one| one.subject == name);
+        let readable = |context: &str| self.with_id(context, id).filter(|one| call.may_read(&one.subject));
+        let in_subject = |name: String| readable(subject::context(&name)).find(|one| one.subject == name);
         let found = self.candidates(&scope).find_map(in_subject);
-        let found = found.or_else(|| self.with_id(subject::context(&scope), id).next());
+        let found = found.or_else(|| readable(subject::context(&scope)).next());
         let found = found.ok_or_else(|| Code::SchemaNotFound.with(format!("Schema {id} not found")))?;
-        let uses = self.with_id(found.context(), id).filter(|stored| call.shows(stored.deleted));
+        let uses = readable(found.context()).filter(|stored| call.shows(stored.deleted));
         match path {
             [] => {
                 let view = if scope.is_empty() { View::without_place(found) } else { View::stored(found) };
@@ -191,6 +193,7 @@ impl Schemas {
     pub(super) fn about_guid(&self, call: &Call, guid: &str, path: &[&str]) -> Result<Decision> {
         let number = u128::from_str_radix(&guid.replace('-', ""), 16);
         let uses = number.into_iter().flat_map(|number| self.with_guid(number));
+        let uses = uses.filter(|one| call.may_read(&one.subject));
         let ids: BTreeMap<(&str, i32), &Stored> = uses.map(|one| ((one.context(), one.id), one)).collect();
         match (path, ids.values().next()) {
             ([], Some(found)) => reply(&self.formatted(call, View::without_place(found))?),

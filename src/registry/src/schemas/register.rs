@@ -28,7 +28,7 @@ pub(super) struct Submission {
     version: i32,
     id: Option<i32>,
     schema_type: String,
-    references: Vec<Reference>,
+    pub references: Vec<Reference>,
     metadata: Option<Metadata>,
     rule_set: Option<RuleSet>,
     schema: String,

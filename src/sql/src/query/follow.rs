@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use milena_client::TopicName;
 use milena_sql_core::Value;
-use milena_sql_core::ast::{Name, SourceKind};
+use milena_sql_core::ast::SourceKind;
 
 use super::tail::{Start, Tail};
 use super::tasks::{OUTPUT_BYTES, Tasks};
-use super::{Event, RECORDS_PER_TURN, Run, next_turn, topic};
+use super::{Event, RECORDS_PER_TURN, Run, next_turn};
 use crate::catalogue::Source;
 use crate::error::Result;
 use crate::format::{KnownSchemas, Unread, as_text};
@@ -95,15 +96,13 @@ impl Run<'_> {
     /// Prints every `interval`th record.
     pub(super) async fn print(
         &self,
-        topic: &str,
+        topic: &TopicName,
         from_beginning: bool,
         interval: u64,
         mut left: u64,
     ) -> Result<()> {
-        let topics = self.cluster.client.list_topics().await?.topics;
-        let topic = topic::find(&Name::exact(topic), topics.keys(), &Default::default())?;
         let mut tail = Tail::new(&self.cluster.client);
-        tail.add(&topic, if from_beginning { Start::Earliest } else { Start::Latest }).await?;
+        tail.add(topic, if from_beginning { Start::Earliest } else { Start::Latest }).await?;
         self.send(Event::Columns(Vec::new())).await;
         let (mut known, mut formats, mut count) = (KnownSchemas::new(), ["", ""], 0u64);
         while left > 0 {

@@ -15,9 +15,11 @@ use std::task::Poll;
 
 pub use bounds::Bounds;
 pub use follow::starts_at_end;
+use milena_access::{Need, Operation};
+use milena_runtime::select;
 use milena_runtime::sync::mpsc;
 use milena_sql_core::SqlType;
-use milena_sql_core::ast::{Query, Statement};
+use milena_sql_core::ast::{Name, Query, Statement};
 pub use scan::offsets;
 pub use scanner::Scanner;
 pub use tables::Tables;
@@ -25,6 +27,7 @@ pub use tables::Tables;
 use crate::catalogue::Catalogue;
 use crate::error::{Result, refuse};
 use crate::format::json_write::{Times, to_json};
+use crate::permissions;
 use crate::plan::{Plan, Problems, Purpose, Row};
 use crate::services::Cluster;
 use crate::settings::{Limits, Properties};
@@ -100,10 +103,17 @@ pub struct Run<'a> {
 /// Also gives the slots of fields that only the query names.
 pub async fn plan(cluster: &Cluster, catalogue: &Catalogue, query: &Query) -> Result<(Plan, Vec<usize>)> {
     let purpose = if query.emit.is_some() { Purpose::Push } else { Purpose::Scan };
-    if !query.joins.is_empty() || catalogue.sources.contains_key(&query.from.name.text) {
+    cluster.caller.require(&permissions::of_inputs(query, catalogue)).await?;
+    if permissions::inputs(query).all(|name| catalogue.sources.contains_key(&name.text)) {
         return Ok((catalogue.plan(query, purpose)?, Vec::new()));
     }
-    let topic = topic::find(&query.from.name, cluster.client.list_topics().await?.topics.keys(), catalogue)?;
+    // the error for an unknown name suggests others
+    let catalogue = &permissions::visible(&cluster.caller, catalogue).await?;
+    if !query.joins.is_empty() {
+        return Ok((catalogue.plan(query, purpose)?, Vec::new()));
+    }
+    let topic = topic::find(&query.from.name, cluster.topics().await?.keys(), catalogue)?;
+    cluster.caller.require(&[Need::topic(Operation::Read, &topic)]).await?;
     let sample = scan::sample(&cluster.client, &topic).await?;
     let (source, unsampled) = topic::define(cluster, topic, &sample, query).await?;
     Ok((Plan::new(query, vec![Arc::new(source)], purpose)?, unsampled))
@@ -114,20 +124,42 @@ impl Run<'_> {
     pub async fn execute(&self, statement: &Statement) -> Result<()> {
         match statement {
             Statement::Print { topic, from_beginning, interval, limit } => {
-                self.print(topic, *from_beginning, interval.unwrap_or(1), limit.unwrap_or(u64::MAX)).await
+                let topic = topic::find(
+                    &Name::exact(topic),
+                    self.cluster.topics().await?.keys(),
+                    &Default::default(),
+                )?;
+                let needs = [Need::topic(Operation::Read, &topic)];
+                self.cluster.caller.require(&needs).await?;
+                let printing =
+                    self.print(&topic, *from_beginning, interval.unwrap_or(1), limit.unwrap_or(u64::MAX));
+                self.while_allowed(&needs, printing).await
             }
             Statement::Query(query) if query.emit.is_some() => {
-                self.push(Arc::new(plan(self.cluster, self.catalogue, query).await?.0)).await
+                let plan = Arc::new(plan(self.cluster, self.catalogue, query).await?.0);
+                self.while_allowed(&permissions::of_plan(&plan), self.push(plan)).await
             }
             Statement::Query(query) => {
                 let scan = async {
                     let (plan, unsampled) = plan(self.cluster, self.catalogue, query).await?;
-                    self.scan(query, Arc::new(plan), unsampled).await
+                    self.while_allowed(
+                        &permissions::of_plan(&plan),
+                        self.scan(query, Arc::new(plan), unsampled),
+                    )
+                    .await
                 };
                 let ended = self.cluster.client.runtime().timeout(self.limits.time, scan).await;
                 ended.map_err(|_| self.limits.too_slow())?
             }
             _ => refuse!("Only SELECT and PRINT give a stream of results. Send other statements to /ksql."),
+        }
+    }
+
+    /// Ends `work` when the user loses one of `needs`.
+    async fn while_allowed(&self, needs: &[Need], work: impl Future<Output = Result<()>>) -> Result<()> {
+        select! {
+            result = work => result,
+            denial = self.cluster.caller.until_revoked(needs) => Err(denial.into()),
         }
     }
 

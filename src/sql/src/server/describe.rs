@@ -14,7 +14,7 @@ use crate::catalogue::{Catalogue, Persistent, Source, SourceColumn, kind_name};
 use crate::error::{Result, refuse};
 use crate::plan::{Plan, Target, topology};
 use crate::prepare::rehearse;
-use crate::services::Services;
+use crate::services::{Cluster, Services};
 use crate::settings::{Session, is_internal};
 
 fn schema_info(ty: &SqlType) -> Json {
@@ -79,16 +79,50 @@ fn list_sources(kind: SourceKind, catalogue: &Catalogue) -> Json {
     json!({ "@type": key, key: Json::from_iter(catalogue.sources.values().filter(|it| it.kind == kind).map(info)) })
 }
 
+async fn list_topics(cluster: &Cluster, all: bool, extended: bool) -> Result<Json> {
+    let client = &cluster.client;
+    // for each topic, the groups that have offsets in it
+    let mut groups = BTreeMap::<_, BTreeSet<String>>::new();
+    if extended {
+        let ids = Vec::from_iter(
+            client.list_groups(&GroupFilter::default()).await?.into_iter().map(|group| group.id),
+        );
+        for (id, offsets) in client.committed_offsets(&ids).await? {
+            offsets
+                .into_iter()
+                .flatten()
+                .for_each(|(at, _)| _ = groups.entry(at.topic).or_default().insert(id.clone()));
+        }
+    }
+    let mut topics = Vec::new();
+    for (name, info) in cluster.topics().await?.into_iter().filter(|(it, _)| all || !is_internal(it.as_str()))
+    {
+        let replicas = Json::from_iter(info.partitions.values().map(|partition| partition.replicas.len()));
+        let mut topic = json!({ "name": name.as_str(), "replicaInfo": replicas });
+        if extended {
+            topic["consumerGroupCount"] = json!(groups.get(&name).map_or(0, BTreeSet::len));
+        }
+        topics.push(topic);
+    }
+    Ok(json!({ "@type": if extended { "kafka_topics_extended" } else { "kafka_topics" }, "topics": topics }))
+}
+
 impl Server {
-    pub(super) async fn show(&self, what: Show, catalogue: &Catalogue, session: &Session) -> Result<Json> {
+    pub(super) async fn show(
+        &self,
+        what: Show,
+        cluster: &Cluster,
+        catalogue: &Catalogue,
+        session: &Session,
+    ) -> Result<Json> {
         Ok(match what {
             Show::Sources { kind, extended: false } => list_sources(kind, catalogue),
             Show::Sources { kind, extended: true } => self.describe_all(kind, true, catalogue).await?,
-            Show::Topics { all, extended } => self.list_topics(all, extended).await?,
+            Show::Topics { all, extended } => list_topics(cluster, all, extended).await?,
             Show::Queries { extended: false } => {
                 let mut queries =
                     Vec::from_iter(catalogue.queries.values().map(|query| self.running_query(query)));
-                queries.extend(self.transient_queries());
+                queries.extend(self.transient_queries(&cluster.caller).await?);
                 json!({ "@type": "queries", "queries": queries })
             }
             Show::Queries { extended: true } => {
@@ -136,38 +170,6 @@ impl Server {
             "@type": "properties", "properties": Json::from_iter(all.iter().map(property)), "defaultProperties": [],
             "overwrittenProperties": Json::from_iter(session.properties.keys().map(|key| full(key))),
         })
-    }
-
-    async fn list_topics(&self, all: bool, extended: bool) -> Result<Json> {
-        let client = &self.cluster.client;
-        // for each topic, the groups that have offsets in it
-        let mut groups = BTreeMap::<_, BTreeSet<String>>::new();
-        if extended {
-            let ids = Vec::from_iter(
-                client.list_groups(&GroupFilter::default()).await?.into_iter().map(|group| group.id),
-            );
-            for (id, offsets) in client.committed_offsets(&ids).await? {
-                offsets
-                    .into_iter()
-                    .flatten()
-                    .for_each(|(at, _)| _ = groups.entry(at.topic).or_default().insert(id.clone()));
-            }
-        }
-        let mut topics = Vec::new();
-        for (name, info) in
-            client.list_topics().await?.topics.into_iter().filter(|(it, _)| all || !is_internal(it.as_str()))
-        {
-            let replicas =
-                Json::from_iter(info.partitions.values().map(|partition| partition.replicas.len()));
-            let mut topic = json!({ "name": name.as_str(), "replicaInfo": replicas });
-            if extended {
-                topic["consumerGroupCount"] = json!(groups.get(&name).map_or(0, BTreeSet::len));
-            }
-            topics.push(topic);
-        }
-        Ok(
-            json!({ "@type": if extended { "kafka_topics_extended" } else { "kafka_topics" }, "topics": topics }),
-        )
     }
 
     fn running(&self, query: &Persistent) -> Option<Arc<Running>> {
@@ -291,17 +293,18 @@ impl Server {
     pub(super) async fn explain(
         &self,
         parsed: &Parsed,
+        cluster: &Cluster,
         catalogue: &Catalogue,
         session: &Session,
     ) -> Result<Json> {
         let description = match &parsed.statement {
             Statement::Query(query) => {
-                let plan = crate::query::plan(&self.cluster, catalogue, query).await?.0;
+                let plan = crate::query::plan(cluster, catalogue, query).await?.0;
                 self.plan_description(&Arc::new(plan), "query", &parsed.text)?
             }
             _ => {
                 let (prepared, _) =
-                    rehearse(&*self.cluster, catalogue, parsed, &self.properties(catalogue, session)).await?;
+                    rehearse(cluster, catalogue, parsed, &self.properties(catalogue, session)).await?;
                 let Some(query) = prepared.query else {
                     refuse!(parsed.at; "The statement does not run a query.")
                 };

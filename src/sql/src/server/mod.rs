@@ -2,6 +2,7 @@
 
 mod connectors;
 mod describe;
+mod inserts;
 mod queries;
 mod rest;
 mod results;
@@ -11,8 +12,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use milena_access::{Caller, ClusterLogin};
 use milena_client::registry::Registry;
-use milena_client::{Client, ClientConfig, HostPort, Producer, ProducerConfig};
+use milena_client::{ClientConfig, Producer, ProducerConfig};
 use milena_runtime::{Lane, Runtime, Shared};
 
 use crate::catalogue::Catalogue;
@@ -48,7 +50,7 @@ enum Phase {
     Stopping,
 }
 
-pub(crate) fn connect(runtime: &Runtime, bootstrap: Vec<HostPort>, settings: &Settings) -> Arc<Cluster> {
+pub(crate) fn connect(runtime: &Runtime, login: &ClusterLogin, settings: &Settings) -> Arc<Cluster> {
     let config = ClientConfig {
         client_id: "milena-sql".to_owned(),
         api_timeout: Duration::from_secs(10),
@@ -56,17 +58,17 @@ pub(crate) fn connect(runtime: &Runtime, bootstrap: Vec<HostPort>, settings: &Se
         ..ClientConfig::default()
     };
     let registry = settings.registry.clone().map(|url| Registry::new(runtime, url));
-    Arc::new(Cluster { client: Client::new(runtime, bootstrap, config), registry })
+    Arc::new(Cluster { client: login.client(runtime, config), registry, caller: Caller::default() })
 }
 
 impl Server {
-    /// A server for the cluster of `bootstrap`. It refuses statements until [`Server::load`] has returned.
+    /// A server for `cluster`: its addresses, or a login. It refuses statements until [`Server::load`] has returned.
     pub fn new(
         runtime: &Runtime,
-        bootstrap: Vec<HostPort>,
+        cluster: impl Into<ClusterLogin>,
         settings: Settings,
     ) -> Result<Arc<Server>, Error> {
-        let (cluster, topic) = (connect(runtime, bootstrap, &settings), settings.command_topic()?);
+        let (cluster, topic) = (connect(runtime, &cluster.into(), &settings), settings.command_topic()?);
         Ok(Arc::new_cyclic(|this| Server {
             runtime: runtime.clone(),
             this: this.clone(),

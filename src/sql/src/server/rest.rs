@@ -1,8 +1,9 @@
 //! The routes of ksqlDB's REST API.
 
+use milena_access::{Caller, Denial, Need, Operation};
 use milena_http::{Request, Response, Service, StatusCode, Target, response};
 use milena_runtime::BoxFuture;
-use milena_sql_core::ast::{Name, Statement};
+use milena_sql_core::ast::Statement;
 use milena_sql_core::{Context, Parsed, parse};
 use serde_json::{Map, Value as Json, json};
 
@@ -10,8 +11,6 @@ use super::Server;
 use super::results::Shape;
 use crate::catalogue::Catalogue;
 use crate::error::{Error, Result, refuse};
-use crate::insert;
-use crate::prepare::row_writer;
 use crate::settings::{Session, check_key, properties_of};
 
 /// The release of ksqlDB whose API this is. Its clients compare it with their own.
@@ -22,6 +21,8 @@ pub fn error_entity(error: &Error) -> (StatusCode, Json) {
         Error::Statement(_) => (StatusCode::BAD_REQUEST, 40001),
         Error::Unavailable(_) => (StatusCode::SERVICE_UNAVAILABLE, 50300),
         Error::Assertion(_) => (StatusCode::EXPECTATION_FAILED, 41700),
+        Error::Denied(denial @ Denial::Forbidden(_)) => (denial.status(), 40301),
+        Error::Denied(denial) => (denial.status(), 40100),
     };
     (status, json!({ "@type": "generic_error", "error_code": code, "message": error.to_string() }))
 }
@@ -45,7 +46,7 @@ fn statement_error(error: &Error, text: &str, entities: Vec<Json>) -> Response {
     reply(status, &body)
 }
 
-fn json_of(body: &[u8]) -> Result<Json> {
+pub(super) fn json_of(body: &[u8]) -> Result<Json> {
     serde_json::from_slice(body)
         .map_err(|error| Error::new(format!("The request is not valid JSON: {error}.")))
 }
@@ -69,14 +70,14 @@ fn statements(body: &[u8], catalogue: &Catalogue) -> Result<(Vec<Parsed>, Sessio
 }
 
 impl Server {
-    async fn ksql(&self, body: &[u8]) -> Result<Response> {
+    async fn ksql(&self, body: &[u8], caller: &Caller) -> Result<Response> {
         let (statements, mut session) = match statements(body, &*self.log.catch_up().await?) {
             Ok(parsed) => parsed,
             Err(error) => return Ok(statement_error(&error, "", Vec::new())),
         };
         let mut entities = Vec::new();
         for parsed in &statements {
-            match self.execute(parsed, &mut session).await {
+            match self.execute(parsed, &mut session, caller).await {
                 Ok(entity) => entities.extend(entity.map(|mut entity| {
                     (entity["statementText"], entity["warnings"]) = (json!(shown(parsed)), json!([]));
                     entity
@@ -87,7 +88,7 @@ impl Server {
         Ok(reply(StatusCode::OK, &entities.into()))
     }
 
-    async fn query(&self, body: &[u8], shape: Shape) -> Result<Response> {
+    async fn query(&self, body: &[u8], caller: Caller, shape: Shape) -> Result<Response> {
         let catalogue = self.log.catch_up().await?;
         let (mut statements, session) = statements(body, &catalogue)?;
         let (Some(parsed), true, Some(this)) = (statements.pop(), statements.is_empty(), self.this.upgrade())
@@ -96,40 +97,9 @@ impl Server {
         };
         let text = shown(&parsed);
         Ok(this
-            .stream(parsed, catalogue, session, shape)
+            .stream(parsed, catalogue, session, caller, shape)
             .await
             .unwrap_or_else(|error| statement_error(&error, &text, Vec::new())))
-    }
-
-    /// The rows arrive with the request, so they are acknowledged together. The first bad row ends the insert.
-    async fn inserts(&self, body: &[u8]) -> Result<Response> {
-        let mut lines = body.split(|byte| *byte == b'\n').filter(|line| !line.trim_ascii().is_empty());
-        let arguments = json_of(lines.next().unwrap_or_default())?;
-        let Some(target) = arguments["target"].as_str() else {
-            refuse!("The first line must have the \"target\".")
-        };
-        let quoted = ['`', '"'].iter().find_map(|quote| target.strip_prefix(*quote)?.strip_suffix(*quote));
-        let source =
-            self.log.catch_up().await?.writable(&Name::exact(quoted.unwrap_or(&target.to_uppercase())))?;
-        let (writer, mut sent) = (row_writer(&*self.cluster, &source).await?, Vec::new());
-        for line in lines {
-            sent.push(async { self.insert(&source, &writer, insert::from_json(&source, line)?).await }.await);
-            if sent.last().is_some_and(Result::is_err) {
-                break;
-            }
-        }
-        let mut acks = String::new();
-        for (sequence, delivery) in sent.into_iter().enumerate() {
-            let ack = match async { Ok::<_, Error>(delivery?.await?) }.await {
-                Ok(_) => json!({ "status": "ok", "seq": sequence }),
-                Err(error) => {
-                    let code = &error_entity(&error).1["error_code"];
-                    json!({ "status": "error", "seq": sequence, "error_code": code, "message": error.to_string() })
-                }
-            };
-            acks += &format!("{ack}\n");
-        }
-        Ok(response(StatusCode::OK, "application/vnd.ksqlapi.delimited.v1", acks))
     }
 
     /// The last status of each command id.
@@ -181,6 +151,11 @@ impl Server {
         let accepted =
             request.headers().get("accept").and_then(|value| value.to_str().ok()).unwrap_or_default();
         let not_found = || self.refusal(StatusCode::NOT_FOUND, "HTTP 404 Not Found");
+        let caller = Caller::of(request);
+        if target.segments().first() == Some(&"status") {
+            // the outcomes of all users' statements
+            caller.require(&[Need::cluster(Operation::Describe)]).await?;
+        }
         match (request.method().as_str(), &target.segments()[..]) {
             ("GET", ["healthcheck"]) => Ok(self.health().await),
             ("GET", ["chc", "live"]) => Ok(reply(StatusCode::OK, &json!({}))),
@@ -190,8 +165,8 @@ impl Server {
             ("GET", path) => {
                 Ok(self.about(path).await?.map_or_else(not_found, |body| reply(StatusCode::OK, &body)))
             }
-            ("POST", ["ksql"]) => self.ksql(request.body()).await,
-            ("POST", ["query"]) => self.query(request.body(), Shape::Entities).await,
+            ("POST", ["ksql"]) => self.ksql(request.body(), &caller).await,
+            ("POST", ["query"]) => self.query(request.body(), caller, Shape::Entities).await,
             ("POST", ["query-stream"]) => {
                 let shapes =
                     [("application/json", Shape::Array), ("application/vnd.ksql.v1+json", Shape::Entities)];
@@ -199,11 +174,13 @@ impl Server {
                     .iter()
                     .find(|(name, _)| accepted.starts_with(name))
                     .map_or(Shape::Delimited, |it| it.1);
-                self.query(request.body(), shape).await
+                self.query(request.body(), caller, shape).await
             }
-            ("POST", ["inserts-stream"]) => self.inserts(request.body()).await,
+            ("POST", ["inserts-stream"]) => self.inserts(request, caller).await,
             ("POST", ["close-query"]) => match json_of(request.body())?["queryId"].as_str() {
-                Some(id) if self.close_transient(id) => Ok(response(StatusCode::OK, "application/json", "")),
+                Some(id) if self.close_transient(id, &caller).await? => {
+                    Ok(response(StatusCode::OK, "application/json", ""))
+                }
                 id => refuse!("No query with id {}.", id.unwrap_or_default()),
             },
             _ => Ok(not_found()),
@@ -212,6 +189,10 @@ impl Server {
 }
 
 impl Service for Server {
+    fn reads_lines(&self, path: &str) -> bool {
+        path == "/inserts-stream"
+    }
+
     fn call(&self, request: Request) -> BoxFuture<'_, Response> {
         Box::pin(async move {
             self.answer(&request).await.unwrap_or_else(|error| {

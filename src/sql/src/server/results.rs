@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use milena_access::{Caller, Need, Operation};
 use milena_http::{Response, streamed};
 use milena_runtime::sync::{mpsc, oneshot};
 use milena_runtime::{Lane, select};
@@ -19,6 +20,7 @@ use crate::settings::{Limits, Session};
 /// A query that a client waits for. Dropping this ends it.
 pub struct Transient {
     text: String,
+    caller: Caller,
     _cancel: oneshot::Sender<()>,
 }
 
@@ -105,18 +107,29 @@ impl Encoder {
 }
 
 impl Server {
-    pub(super) fn close_transient(&self, id: &str) -> bool {
-        self.transient.with_now(|all| all.remove(&id.to_lowercase()).is_some())
+    /// Returns whether there was such a query. Only administrators may close those of other users.
+    pub(super) async fn close_transient(&self, id: &str, caller: &Caller) -> Result<bool> {
+        let id = id.to_lowercase();
+        let owner = self.transient.with_now(|all| all.get(&id).map(|query| query.caller.clone()));
+        if owner.is_some_and(|owner| owner.principal() != caller.principal()) {
+            caller.require(&[Need::cluster(Operation::Alter)]).await?;
+        }
+        Ok(self.transient.with_now(|all| all.remove(&id).is_some()))
     }
 
-    pub(super) fn transient_queries(&self) -> Vec<Json> {
+    /// Only administrators see those of other users.
+    pub(super) async fn transient_queries(&self, caller: &Caller) -> Result<Vec<Json>> {
+        let needs = [Need::cluster(Operation::Alter)];
+        let sees_all = caller.grants(&needs).await?.allows(&needs[0]);
+        let is_shown =
+            |(_, it): &(&String, &Transient)| sees_all || it.caller.principal() == caller.principal();
         let describe = |(id, it): (&String, &Transient)| {
             json!({
                 "id": id, "queryString": it.text, "sinks": [], "sinkKafkaTopics": [], "queryType": "PUSH",
                 "statusCount": { "RUNNING": 1 }, "state": "RUNNING",
             })
         };
-        self.transient.with_now(|all| all.iter().map(describe).collect())
+        Ok(self.transient.with_now(|all| all.iter().filter(is_shown).map(describe).collect()))
     }
 
     /// Fails if the statement fails before its result has started.
@@ -125,6 +138,7 @@ impl Server {
         parsed: Parsed,
         catalogue: Arc<Catalogue>,
         session: Session,
+        caller: Caller,
         shape: Shape,
     ) -> Result<Response> {
         let (is_pull, shape) = match &parsed.statement {
@@ -137,7 +151,7 @@ impl Server {
             self.runtime.entropy.next_u64() >> 1
         );
         let ((cancel, cancelled), most) = (oneshot::channel(), self.settings.max_client_queries);
-        let transient = Transient { text: parsed.text.clone(), _cancel: cancel };
+        let transient = Transient { text: parsed.text.clone(), caller: caller.clone(), _cancel: cancel };
         if !self.transient.with_now(|all| all.len() < most && all.insert(id.clone(), transient).is_none()) {
             return Err(Error::Unavailable(format!(
                 "Clients run {most} queries already (ksql.max.concurrent.push.queries)."
@@ -149,7 +163,7 @@ impl Server {
         runtime.spawn(Lane::Data, "sql client query", async move {
             let properties = self.properties(&catalogue, &session);
             let limits = Limits::new(&properties, Some(&self.settings.properties));
-            let (cluster, tables) = (&self.cluster, Some(&self.tables));
+            let (cluster, tables) = (&self.cluster.for_caller(caller), Some(&self.tables));
             let run = Run { cluster, catalogue: &catalogue, properties: &properties, limits, tables, events: &events };
             let done = if is_pull { "Pull query complete" } else { "Limit Reached" };
             let outcome = select! {
@@ -157,7 +171,7 @@ impl Server {
                 () = events.closed() => Ok(""),
                 result = run.execute(&parsed.statement) => result.map(|()| done),
             };
-            self.close_transient(&id);
+            self.transient.with_now(|all| all.remove(&id));
             _ = finished.send(outcome);
         });
         let Some(first) = received.recv().await else {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use milena_access::Caller;
 use milena_client::registry::{RegistryError, Version};
 use milena_client::{Delivery, OffsetSpec, ProducerRecord, Timestamp};
 use milena_schema::SchemaId;
@@ -15,6 +16,7 @@ use crate::catalogue::define::{With, topic_name};
 use crate::catalogue::{Catalogue, Source, command_id};
 use crate::error::{Error, Result, refuse};
 use crate::insert;
+use crate::permissions::{self, visible};
 use crate::plan::RowWriter;
 use crate::prepare::{prepare, row_writer};
 use crate::query::{offsets, starts_at_end};
@@ -33,11 +35,20 @@ pub fn warning(message: &str) -> Json {
 
 impl Server {
     /// Returns the entity for the statement, if it has one.
-    pub(super) async fn execute(&self, parsed: &Parsed, session: &mut Session) -> Result<Option<Json>> {
+    pub(super) async fn execute(
+        &self,
+        parsed: &Parsed,
+        session: &mut Session,
+        caller: &Caller,
+    ) -> Result<Option<Json>> {
         if session.apply(&parsed.statement)? {
             return Ok(None);
         }
         let catalogue = self.log.catch_up().await?;
+        if caller.is_limited() {
+            let properties = self.properties(&catalogue, session);
+            caller.require(&permissions::of_statement(&parsed.statement, &catalogue, &properties)?).await?;
+        }
         Ok(Some(match &parsed.statement {
             Statement::InsertValues(row) => {
                 let source = catalogue.writable(&row.target)?;
@@ -45,11 +56,11 @@ impl Server {
                 self.insert(&source, &row_writer(&*self.cluster, &source).await?, values).await?.await?;
                 return Ok(None);
             }
-            Statement::Terminate(Some(id)) if self.close_transient(&id.text) => {
+            Statement::Terminate(Some(id)) if self.close_transient(&id.text, caller).await? => {
                 json!({ "@type": "terminate_query", "queryId": id.text, "wasTerminated": true })
             }
             statement if let Some(id) = command_id(statement) => {
-                self.change(&id, parsed, &catalogue, session).await?
+                self.change(&id, parsed, &catalogue, session, caller).await?
             }
             Statement::AssertTopic { exists, topic, properties, timeout_ms } => {
                 self.until(*timeout_ms, || self.assert_topic(*exists, topic, properties)).await?;
@@ -60,17 +71,39 @@ impl Server {
                 json!({ "@type": "assert_schema", "subject": subject, "id": id, "exists": exists })
             }
             Statement::CreateConnector { kind, name, if_not_exists, properties } => {
+                caller.audit(format_args!("creates the connector {:?}", name.text));
                 self.create_connector(*kind, name, *if_not_exists, properties).await?
             }
-            Statement::DropConnector { name, if_exists } => self.drop_connector(name, *if_exists).await?,
-            Statement::DescribeConnector(name) => self.describe_connector(name, &catalogue).await?,
-            Statement::Show(what) => self.show(*what, &catalogue, session).await?,
-            Statement::Describe { name, extended } => self.describe(name, *extended, &catalogue).await?,
-            Statement::DescribeAll { kind, extended } => {
-                self.describe_all(*kind, *extended, &catalogue).await?
+            Statement::DropConnector { name, if_exists } => {
+                caller.audit(format_args!("drops the connector {:?}", name.text));
+                self.drop_connector(name, *if_exists).await?
             }
             Statement::DescribeFunction(name) => super::describe::function(name)?,
-            Statement::ExplainQuery(id) => self.explain_running(id, &catalogue)?,
+            Statement::Query(_) | Statement::Print { .. } => {
+                refuse!(parsed.at; "SELECT and PRINT must be sent to the endpoint /query or /query-stream.")
+            }
+            Statement::RunScript(_) => {
+                refuse!(parsed.at; "RUN SCRIPT reads a file of the client. Use `milena sql`.")
+            }
+            _ => self.inspect(parsed, &visible(caller, &catalogue).await?, session, caller).await?,
+        }))
+    }
+
+    /// A statement that only shows something. `catalogue` is the part that the user may see.
+    async fn inspect(
+        &self,
+        parsed: &Parsed,
+        catalogue: &Catalogue,
+        session: &Session,
+        caller: &Caller,
+    ) -> Result<Json> {
+        let cluster = self.cluster.for_caller(caller.clone());
+        match &parsed.statement {
+            Statement::DescribeConnector(name) => self.describe_connector(name, catalogue).await,
+            Statement::Show(what) => self.show(*what, &cluster, catalogue, session).await,
+            Statement::Describe { name, extended } => self.describe(name, *extended, catalogue).await,
+            Statement::DescribeAll { kind, extended } => self.describe_all(*kind, *extended, catalogue).await,
+            Statement::ExplainQuery(id) => self.explain_running(id, catalogue),
             Statement::Explain { statement, text } => {
                 let inner = Parsed {
                     statement: (**statement).clone(),
@@ -78,18 +111,12 @@ impl Server {
                     expanded: text.clone(),
                     at: parsed.at,
                 };
-                self.explain(&inner, &catalogue, session).await?
-            }
-            Statement::Query(_) | Statement::Print { .. } => {
-                refuse!(parsed.at; "SELECT and PRINT must be sent to the endpoint /query or /query-stream.")
-            }
-            Statement::RunScript(_) => {
-                refuse!(parsed.at; "RUN SCRIPT reads a file of the client. Use `milena sql`.")
+                self.explain(&inner, &cluster, catalogue, session).await
             }
             _ => {
                 refuse!(parsed.at; "This statement is only for test files. Run them with `milena sql --test`.")
             }
-        }))
+        }
     }
 
     pub(super) async fn insert(
@@ -113,6 +140,7 @@ impl Server {
         parsed: &Parsed,
         catalogue: &Catalogue,
         session: &Session,
+        caller: &Caller,
     ) -> Result<Json> {
         let (properties, most) = (self.properties(catalogue, session), self.settings.max_persistent_queries);
         if catalogue.queries.len() >= most
@@ -120,7 +148,7 @@ impl Server {
         {
             refuse!("There are {most} persistent queries already (ksql.query.persistent.active.limit).");
         }
-        let around = self.cluster.surroundings();
+        let around = self.cluster.for_caller(caller.clone()).surroundings();
         let mut prepared = prepare(&around, catalogue, parsed, &properties).await?;
         let status = |message: &str, query: Option<&str>, sequence: i64| {
             let status = json!({ "status": "SUCCESS", "message": message, "queryId": query });
@@ -144,6 +172,7 @@ impl Server {
                     .extend(ends.map(|(partition, end)| (source.topic.to_string(), partition, end)));
             }
         }
+        caller.audit(format_args!("executes {id}"));
         let (sequence, applied) = self.log.append(&self.producer, id, &prepared.command).await?;
         self.this.upgrade().inspect(Server::start_queries);
         self.until_closed(catalogue).await;

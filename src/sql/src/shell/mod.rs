@@ -6,7 +6,7 @@ mod remote;
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_client::HostPort;
+use milena_access::ClusterLogin;
 use milena_http::{HttpClient, Url};
 use milena_runtime::Runtime;
 use milena_runtime::sync::mpsc;
@@ -43,17 +43,17 @@ pub struct Shell {
 }
 
 impl Shell {
-    /// With `bootstrap`, it runs `SELECT` and `PRINT` itself, and knows the streams and tables of the service in
+    /// With `brokers`, it runs `SELECT` and `PRINT` itself, and knows the streams and tables of the service in
     /// `settings`. All else goes to `server`. It connects on first use.
     pub fn new(
         runtime: &Runtime,
-        bootstrap: Option<Vec<HostPort>>,
+        brokers: Option<ClusterLogin>,
         server: Url,
         settings: &Settings,
     ) -> Result<Shell, Error> {
         let topic = settings.command_topic()?;
-        let local = bootstrap.map(|bootstrap| {
-            let cluster = crate::server::connect(runtime, bootstrap, settings);
+        let local = brokers.map(|login| {
+            let cluster = crate::server::connect(runtime, &login, settings);
             (cluster.clone(), Log::new(&cluster.client, topic))
         });
         Ok(Shell {

@@ -1,0 +1,19 @@
+//! The users of HTTP services, and what they may do. The brokers decide both: a password or token is checked by
+//! logging in with it, and permissions are asked for on that connection. So it works with any Kafka cluster.
+//!
+//! - [`ClusterLogin`] says how a service reaches its cluster, and gives the protection of its listeners.
+//! - [`Caller`] is the sender of one request. A service tells it what the request [`Need`]s.
+//! - [`Grants`] are the answers of the brokers, for rules that are pure.
+
+mod caller;
+mod cluster;
+mod gate;
+mod https;
+mod logins;
+mod need;
+
+pub use caller::{Caller, Denial};
+pub use cluster::{ClusterLogin, UserListener, open_address};
+pub use https::https_settings;
+pub use milena_security::acl::Operation;
+pub use need::{Grants, Need, SubjectUse};

@@ -1,0 +1,179 @@
+//! Logs HTTP users in to the brokers, keeps their connections for a short time, and asks for their permissions.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use milena_client::{Client, ClientConfig, ClientError};
+use milena_http::Credentials;
+use milena_rpc::RpcClient;
+use milena_runtime::sync::Semaphore;
+use milena_runtime::{Runtime, Shared};
+use milena_security::sasl::{Mechanism, SaslClient, expiry_of_jwt};
+use milena_types::{ErrorCode, Instant, TopicName};
+use milena_wire::Str;
+use milena_wire::messages::describe_cluster_request::DescribeClusterRequest;
+use milena_wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
+use ring::digest::{SHA256, digest};
+
+use crate::{Grants, UserListener};
+
+/// The most users whose connections are kept. Beyond it, the oldest login is forgotten.
+const SESSIONS_MAX: usize = 1024;
+/// The most logins at a time. Others wait; users that are logged in do not.
+const LOGINS_MAX: usize = 32;
+const TOPICS_PER_REQUEST: usize = 1000;
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Why a user's permissions are unknown.
+pub(crate) enum LoginError {
+    /// The brokers do not accept the credentials, for this reason.
+    Refused(String),
+    /// The brokers did not answer.
+    Unavailable(String),
+}
+
+struct Session {
+    connection: RpcClient,
+    until: Instant,
+}
+
+pub(crate) struct Logins {
+    runtime: Runtime,
+    service: &'static str,
+    listener: UserListener,
+    lifetime: Duration,
+    /// By the hash of the credentials, so that the time of a search tells nothing about them.
+    sessions: Shared<BTreeMap<Vec<u8>, Session>>,
+    turns: Semaphore,
+}
+
+impl Logins {
+    pub fn new(
+        runtime: &Runtime,
+        service: &'static str,
+        listener: UserListener,
+        lifetime: Duration,
+    ) -> Logins {
+        let (sessions, turns) = (runtime.shared(BTreeMap::new()), Semaphore::new(LOGINS_MAX));
+        Logins { runtime: runtime.clone(), service, listener, lifetime, sessions, turns }
+    }
+
+    /// A connection on which the user is logged in.
+    pub async fn connection(&self, credentials: &Credentials) -> Result<RpcClient, LoginError> {
+        let key = digest(&SHA256, credentials.header().as_bytes()).as_ref().to_vec();
+        if let Some(connection) = self.kept(&key) {
+            return Ok(connection);
+        }
+        let _turn = self.turns.acquire().await;
+        if let Some(connection) = self.kept(&key) {
+            return Ok(connection);
+        }
+        let until = self.runtime.clock.now().after(self.lifetime_of(credentials));
+        let connection = self.log_in(credentials).await?;
+        let now = self.runtime.clock.now();
+        self.sessions.with_now(|sessions| {
+            sessions.retain(|_, session| session.until > now);
+            if sessions.len() >= SESSIONS_MAX {
+                let oldest =
+                    sessions.iter().min_by_key(|(_, session)| session.until).map(|(key, _)| key.clone());
+                sessions.remove(&oldest.unwrap_or_default());
+            }
+            sessions.insert(key, Session { connection: connection.clone(), until });
+        });
+        Ok(connection)
+    }
+
+    fn kept(&self, key: &[u8]) -> Option<RpcClient> {
+        let now = self.runtime.clock.now();
+        let found = self.sessions.with_now(|sessions| {
+            sessions.get(key).filter(|session| session.until > now).map(|session| session.connection.clone())
+        });
+        found.filter(|connection| connection.broken().is_none())
+    }
+
+    /// A token is not remembered beyond its expiry.
+    fn lifetime_of(&self, credentials: &Credentials) -> Duration {
+        let Credentials::Token(token) = credentials else { return self.lifetime };
+        let now = self.runtime.clock.wall().get();
+        let left = expiry_of_jwt(token.expose()).map_or(0, |expiry| expiry.get().saturating_sub(now));
+        self.lifetime.min(Duration::from_millis(left.max(0).unsigned_abs()))
+    }
+
+    async fn log_in(&self, credentials: &Credentials) -> Result<RpcClient, LoginError> {
+        let logins: Vec<SaslClient> = match credentials {
+            Credentials::Token(token) => vec![SaslClient::with_token(token.expose())],
+            Credentials::Password(user) => {
+                let mechanisms = self.listener.mechanisms.iter().filter(|it| **it != Mechanism::OAuthBearer);
+                mechanisms.map(|it| SaslClient::with_password(*it, &user.name, &user.password)).collect()
+            }
+        };
+        let mut reason = "the listener has no mechanism for passwords".to_owned();
+        for login in logins {
+            let config = ClientConfig {
+                client_id: format!("milena-{}-user", self.service),
+                connect_timeout: TIMEOUT,
+                request_timeout: TIMEOUT,
+                ..ClientConfig::default()
+            };
+            let (servers, security) = (self.listener.bootstrap.clone(), self.listener.security.clone());
+            let client =
+                Client::with_security(&self.runtime, servers, config, security.with_sasl(login).into());
+            match client.any_connection().await {
+                Ok(connection) => return Ok(connection),
+                Err(error) if error.is_denied() => reason = error.to_string(),
+                Err(error) => return Err(LoginError::Unavailable(error.to_string())),
+            }
+        }
+        Err(LoginError::Refused(reason))
+    }
+
+    /// Adds the user's operations on `resources` to `grants`; `None` is the cluster. They are never cached, so a
+    /// changed ACL holds for the next request.
+    pub async fn ask(
+        &self,
+        credentials: &Credentials,
+        resources: &BTreeSet<Option<TopicName>>,
+        grants: &mut Grants,
+    ) -> Result<(), LoginError> {
+        if ask_once(&self.connection(credentials).await?, resources, grants).await.is_ok() {
+            return Ok(());
+        }
+        // the broker may have closed a kept connection
+        let asked = ask_once(&self.connection(credentials).await?, resources, grants).await;
+        asked.map_err(|error| LoginError::Unavailable(error.to_string()))
+    }
+}
+
+async fn ask_once(
+    connection: &RpcClient,
+    resources: &BTreeSet<Option<TopicName>>,
+    grants: &mut Grants,
+) -> Result<(), ClientError> {
+    if resources.contains(&None) {
+        let request =
+            DescribeClusterRequest { include_cluster_authorized_operations: true, ..Default::default() };
+        let reply = connection.call(&request).await?;
+        if let Some(code) = ErrorCode::from_wire(reply.error_code).filter(|code| code.is_retriable()) {
+            return Err(ClientError::Api { what: "describing the cluster".to_owned(), code, message: None });
+        }
+        grants.learn(None, reply.cluster_authorized_operations);
+    }
+    for topics in Vec::from_iter(resources.iter().flatten()).chunks(TOPICS_PER_REQUEST) {
+        let named =
+            |name: &&TopicName| MetadataRequestTopic { name: Some(Str::from(*name)), ..Default::default() };
+        let request = MetadataRequest {
+            topics: Some(topics.iter().map(named).collect()),
+            allow_auto_topic_creation: false,
+            include_topic_authorized_operations: true,
+            ..MetadataRequest::default()
+        };
+        let reply = connection.call(&request).await?;
+        let answered =
+            reply.topics.iter().filter_map(|it| Some((it.name.as_deref()?, it.topic_authorized_operations)));
+        let answered: BTreeMap<&str, i32> = answered.collect();
+        for topic in topics {
+            grants.learn(Some((*topic).clone()), answered.get(topic.as_str()).copied().unwrap_or(0));
+        }
+    }
+    Ok(())
+}

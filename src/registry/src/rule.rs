@@ -1,0 +1,60 @@
+//! The permissions that a request needs. Pure. A request without a rule is refused.
+
+use milena_access::{Grants, Need, Operation, SubjectUse};
+
+use crate::call::Call;
+use crate::error::{Code, Result};
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum Rule {
+    /// Each of these. With none, every user may.
+    All(Vec<Need>),
+    /// One of these, which are described by the text. The answer shows only subjects that the user may read.
+    Any(Vec<Need>, String),
+    /// Every user may, and sees only the subjects for which these are granted.
+    Filter(Vec<Need>),
+    /// No user may.
+    NoRoute,
+}
+
+impl Rule {
+    pub const ANYONE: Rule = Rule::All(Vec::new());
+
+    pub fn cluster(operation: Operation) -> Rule {
+        Rule::All(vec![Need::cluster(operation)])
+    }
+
+    pub fn subject(usage: SubjectUse, subject: &str) -> Rule {
+        Rule::All(vec![Need::subject(usage, subject)])
+    }
+
+    /// What the brokers must be asked about.
+    pub fn needs(&self) -> &[Need] {
+        match self {
+            Rule::All(needs) | Rule::Any(needs, _) | Rule::Filter(needs) => needs,
+            Rule::NoRoute => &[],
+        }
+    }
+
+    /// The message of `Forbidden` is what the user lacks.
+    pub fn check(&self, call: &Call) -> Result<()> {
+        let grants: &Grants = &call.grants;
+        if !call.is_last_attempt && !self.needs().iter().all(|need| grants.knows(need)) {
+            return Err(Code::Undecided.with("the subjects of the request have changed"));
+        }
+        let lacking = match self {
+            Rule::All(needs) => needs.iter().find(|need| !grants.allows(need)).map(Need::to_string),
+            Rule::Any(needs, text) => (!needs.iter().any(|need| grants.allows(need))).then(|| text.clone()),
+            Rule::Filter(_) => None,
+            // serialisers probe paths that are not served, and expect this answer
+            Rule::NoRoute => return Err(call.not_found()),
+        };
+        lacking.map_or(Ok(()), |lacking| Err(Code::Forbidden.with(lacking)))
+    }
+}
+
+/// What reading each of `subjects` needs, without repetitions.
+pub(crate) fn reading<'a>(subjects: impl IntoIterator<Item = &'a str>) -> Vec<Need> {
+    let subjects = std::collections::BTreeSet::from_iter(subjects);
+    subjects.into_iter().map(|subject| Need::subject(SubjectUse::Read, subject)).collect()
+}
