@@ -2,19 +2,19 @@
 //! rules. The node itself is in the library of this crate, which the simulator uses too.
 
 mod command;
+mod logging;
 mod output;
 
 use std::process::ExitCode;
 
 use clap::Parser;
 use milena_host::{Host, HostOptions};
-use tracing_subscriber::EnvFilter;
 
 use command::{Cli, Command, Problem};
 
 fn main() -> ExitCode {
     let cli = Cli::parse();
-    log_to_standard_error();
+    logging::start();
     match run(cli) {
         Ok(()) => ExitCode::SUCCESS,
         Err(problem) => {
@@ -51,19 +51,12 @@ fn run(cli: Cli) -> Result<(), Problem> {
             Command::Topic(topic) => command::topic::run(&host, topic).await,
             Command::Group(group) => command::group::run(&runtime, group).await,
             Command::Txn(txn) => command::txn::run(&runtime, txn).await,
+            Command::User(user) => command::user::run(&runtime, user).await,
+            Command::Acl(acl) => command::acl::run(&runtime, acl).await,
             Command::Streams(streams) => command::streams::run(&runtime, streams).await,
             Command::Produce(produce) => command::produce::run(&runtime, produce).await,
             Command::Consume(consume) => command::consume::run(&host, consume).await,
             Command::Schema(schema) => command::schema::run(&runtime, schema).await,
         }
     })
-}
-
-/// Logs warnings and errors, or what `RUST_LOG` selects.
-fn log_to_standard_error() {
-    let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new("warn"));
-    let log =
-        tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr).with_target(false);
-    // ignore log lines that cannot be written: reporting the error would panic and end the node
-    log.log_internal_errors(false).init();
 }

@@ -137,15 +137,15 @@ pub async fn run(host: &Host, cluster: Cluster) -> Result<(), Problem> {
         Action::Add { controller, bootstrap } => add(runtime, &bootstrap, &controller).await,
         Action::Remove { id, bootstrap } => remove(runtime, &bootstrap, id).await,
         Action::Drain { id, pace, bootstrap } => {
-            moves::drain(host, &bootstrap.client(runtime), id, pace).await
+            moves::drain(host, &bootstrap.client(runtime).await?, id, pace).await
         }
         Action::Alter { broker, settings, unset, bootstrap } => {
-            let client = bootstrap.client(runtime);
+            let client = bootstrap.client(runtime).await?;
             is_there(&client, broker).await?;
             settings::alter(&client, of(broker), &settings, unset).await
         }
         Action::Settings { broker, all, json, bootstrap } => {
-            let client = bootstrap.client(runtime);
+            let client = bootstrap.client(runtime).await?;
             is_there(&client, broker).await?;
             settings::show(&client, of(broker), all, json).await
         }
@@ -173,7 +173,7 @@ async fn ask<R: milena_wire::Request>(
     bootstrap: &Bootstrap,
     request: &R,
 ) -> Result<R::Response, Problem> {
-    let client = bootstrap.client(runtime);
+    let client = bootstrap.client(runtime).await?;
     let connection = client.any_connection().await.map_err(|error| error.to_string())?;
     connection.call(request).await.map_err(|error| error.to_string())
 }
@@ -328,7 +328,7 @@ async fn remove(runtime: &Runtime, bootstrap: &Bootstrap, voter_id: i32) -> Resu
 /// Unregisters the node as broker and as controller. A registered controller limits the features of the
 /// cluster, even if it no longer runs (KIP-1312).
 async fn forget(runtime: &Runtime, bootstrap: &Bootstrap, id: i32) -> Result<(), Problem> {
-    let cluster = bootstrap.client(runtime).list_topics().await.map_err(|error| error.to_string())?;
+    let cluster = bootstrap.client(runtime).await?.list_topics().await.map_err(|error| error.to_string())?;
     if cluster.brokers.contains_key(&NodeId(id)) {
         return Err(format!("broker {id} is running: stop it first"));
     }
@@ -342,7 +342,7 @@ async fn forget(runtime: &Runtime, bootstrap: &Bootstrap, id: i32) -> Result<(),
         return Err(format!("node {id} is a voter: run `milena cluster remove {id}` first"));
     }
     // remove the cordon that draining has set, or the next broker with this id would get no partitions
-    if let Err(problem) = moves::lift_cordon(&bootstrap.client(runtime), id).await {
+    if let Err(problem) = moves::lift_cordon(&bootstrap.client(runtime).await?, id).await {
         // brokers of Apache Kafka cannot change the settings of other brokers
         output::problem(format_args!(
             "the cordon of broker {id}, if there is one, could not be removed: {problem}"

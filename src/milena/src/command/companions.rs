@@ -13,12 +13,16 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use milena::Node;
-use milena_config::{Endpoint, HttpConfig, Origin, ServerConfig, Setting, Settings, broker_key};
+use milena::services::{self, ServiceListeners};
+use milena_access::open_address;
+use milena_config::{Endpoint, HttpConfig, ServerConfig, Settings, broker_key};
 use milena_runtime::Runtime;
 use milena_types::Instant;
 use rustix::process::{Pid, Signal, kill_process};
+use serde_json::{Value, json};
 
 use super::Problem;
+use super::node_login::{self, NodeLogin};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const BACKOFF_MIN: Duration = Duration::from_millis(200);
@@ -55,14 +59,15 @@ const SERVICES: &[Service] = &[
         command: "sql-server",
         title: "the SQL server",
         addresses: |http| &http.sql,
-        check: |settings| super::sql_server::of_node(settings).map(drop),
+        check: |settings| super::sql_server::of_node(settings, None).map(drop),
     },
 ];
 
 /// Whether the service with this command uses the key `name`.
 pub fn is_key(command: &str, name: &str) -> bool {
     let own = format!("milena.{}.", command.trim_end_matches("-server"));
-    broker_key(name).is_some() && ["http.", "milena.http.", &own].iter().any(|start| name.starts_with(start))
+    broker_key(name).is_some()
+        && ["http.", "milena.http.", "milena.audit.", &own].iter().any(|start| name.starts_with(start))
 }
 
 /// The children of a node. Dropping this kills them, which loses nothing: all their state is in topics.
@@ -72,12 +77,15 @@ pub struct Companions {
     /// The listener for the children: brokers can reach its advertised addresses.
     listener: String,
     all: Vec<Companion>,
+    /// Set if the children must log in.
+    secured: Option<ServerConfig>,
+    listeners: Option<ServiceListeners>,
 }
 
 struct Companion {
     service: &'static Service,
-    /// Pairs of key and value, as one line of JSON.
-    settings: String,
+    /// What [`attach_to_parent`] reads.
+    told: Value,
     process: Option<Child>,
     /// When it was started, or may be started again.
     start: Instant,
@@ -94,6 +102,15 @@ impl Companions {
                 break;
             }
             (service.check)(&config.settings).map_err(|error| format!("{}: {error}", service.title))?;
+            let open =
+                open_address(&config.http, services::is_protected(config), (service.addresses)(&config.http));
+            if let Some(at) = open.filter(|_| !config.security.allows_open_listeners) {
+                return Err(format!(
+                    "{} at {at} would be open to every client, and milena.allow.open.listeners is false: set \
+                     milena.http.users",
+                    service.title
+                ));
+            }
             for at in (service.addresses)(&config.http) {
                 let bind = || runtime.network.listen(&at.host, at.port);
                 if bind().await.is_err() {
@@ -103,14 +120,36 @@ impl Companions {
                 }
             }
             let settings = config.settings.iter().filter(|(key, ..)| is_key(service.command, key));
-            let settings: serde_json::Value = settings.map(|(key, value, _)| vec![key, value]).collect();
-            let (settings, start) = (settings.to_string(), runtime.clock.now());
-            companions.all.push(Companion { service, settings, process: None, start, backoff: BACKOFF_MIN });
+            let settings: Value = settings.map(|(key, value, _)| vec![key, value]).collect();
+            let (told, start) = (json!({ "settings": settings }), runtime.clock.now());
+            companions.all.push(Companion { service, told, process: None, start, backoff: BACKOFF_MIN });
             companions.binary =
                 std::env::current_exe().map_err(|error| format!("cannot find this program: {error}"))?;
             companions.listener = config.inter_broker_listener_name.clone();
+            companions.secured = services::is_secured(config).then(|| config.clone());
+        }
+        if let Some(tls) = config.http.tls.clone().filter(|_| !companions.all.is_empty()) {
+            milena_tls::TlsAcceptor::load(runtime, tls)
+                .await
+                .map_err(|error| format!("milena.http.ssl: {error}"))?;
         }
         Ok(companions)
+    }
+
+    /// Lets the children log in to `node`, if it is secured.
+    pub async fn admit(&mut self, runtime: &Runtime, node: &Node) -> Result<(), Problem> {
+        let Some(config) = &self.secured else { return Ok(()) };
+        let listeners = ServiceListeners::open(runtime, node, config).await;
+        let listeners =
+            listeners.map_err(|error| format!("the services of http.listeners cannot log in: {error}"))?;
+        let advertised = node.advertised(&self.listener).map(ToString::to_string).unwrap_or_default();
+        let caller = services::new_secret(runtime);
+        for companion in &mut self.all {
+            let name = companion.service.command.trim_end_matches("-server");
+            companion.told["node"] = node_login::to_json(config, &listeners, &advertised, name, &caller);
+        }
+        self.listeners = Some(listeners);
+        Ok(())
     }
 
     /// Keeps the children running. It never returns.
@@ -145,6 +184,10 @@ impl Companions {
         {
             runtime.sleep(STOP_POLL_INTERVAL).await;
         }
+        self.all.clear();
+        if let Some(listeners) = self.listeners {
+            listeners.stop().await;
+        }
     }
 }
 
@@ -160,7 +203,7 @@ impl Companion {
             command.args([self.service.command, "--child", "--bootstrap", &broker.to_string()]);
             // its own group, so that Ctrl-C reaches only the parent
             let child = self.process.insert(command.stdin(Stdio::piped()).process_group(0).spawn()?);
-            writeln!(child.stdin.as_mut().expect("it is piped"), "{}", self.settings)?;
+            writeln!(child.stdin.as_mut().expect("it is piped"), "{}", self.told)?;
         }
         Ok(())
     }
@@ -188,14 +231,26 @@ impl Drop for Companion {
     }
 }
 
-/// In the child: returns the settings, and ends the process when the parent has ended.
-pub fn attach_to_parent() -> Result<Vec<Setting>, Problem> {
+/// What a child learns from its parent.
+pub struct Parent {
+    /// The node's settings that concern the service.
+    pub settings: Settings,
+    /// Set if the node is secured.
+    pub login: Option<NodeLogin>,
+}
+
+/// In the child: reads what the parent sends, and ends the process when the parent has ended.
+pub fn attach_to_parent() -> Result<Parent, Problem> {
+    const SILENT: &str = "the parent process sent no settings";
     let line = io::stdin().lines().next().and_then(Result::ok).unwrap_or_default();
-    let pairs: Vec<(String, String)> =
-        serde_json::from_str(&line).map_err(|_| "the parent process sent no settings")?;
+    let told: Value = serde_json::from_str(&line).map_err(|_| SILENT)?;
     std::thread::spawn(|| {
         let _ = io::copy(&mut io::stdin(), &mut io::sink());
         std::process::exit(0);
     });
-    Ok(pairs.into_iter().map(|(key, value)| Setting { key, value, origin: Origin::CommandLine }).collect())
+    let settings = Settings::from(node_login::settings(&told["settings"]).ok_or(SILENT)?);
+    let login = told.get("node").map(|node| NodeLogin::from_json(node).ok_or(SILENT)).transpose()?;
+    let (settings, _) = settings.map_err(|error| error.to_string())?;
+    crate::logging::audit_to(settings.get("milena.audit.log"))?;
+    Ok(Parent { settings, login })
 }

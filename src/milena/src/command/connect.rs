@@ -7,7 +7,7 @@ use milena_client::HostPort;
 use milena_config::{Endpoint, HttpConfig, Origin, Setting, Settings, parse_set, read_properties};
 use milena_connect::{Worker, WorkerConfig};
 use milena_host::Host;
-use milena_runtime::select;
+use milena_runtime::{Runtime, select};
 
 use super::sources::{self, LocalSources};
 use super::{Problem, companions};
@@ -60,6 +60,7 @@ fn worker_config(settings: Vec<Setting>) -> Result<WorkerConfig, Problem> {
 pub fn of_node(node: &Settings) -> Result<WorkerConfig, Problem> {
     let http = HttpConfig::new(node).map_err(|error| error.to_string())?;
     let mut settings = read(http.connect_config.as_deref())?;
+    settings.retain(|setting| setting.key != "listeners");
     for (key, value, _) in node.iter().filter(|(key, ..)| key.starts_with("milena.http.")) {
         settings.push(Setting { key: key.to_owned(), value: value.to_owned(), origin: Origin::CommandLine });
     }
@@ -69,9 +70,17 @@ pub fn of_node(node: &Settings) -> Result<WorkerConfig, Problem> {
 }
 
 impl RunConnect {
-    fn config(self) -> Result<WorkerConfig, Problem> {
+    async fn config(self, runtime: &Runtime) -> Result<WorkerConfig, Problem> {
         let mut config = if self.child {
-            of_node(&Settings::from(companions::attach_to_parent()?).map_err(|error| error.to_string())?.0)?
+            let parent = companions::attach_to_parent()?;
+            let mut config = of_node(&parent.settings)?;
+            if let Some(node) = parent.login {
+                let file = read(parent.settings.get("milena.connect.config"))?;
+                let own =
+                    file.iter().any(|one| one.key == "bootstrap.servers").then(|| config.bootstrap.clone());
+                config.login = Some(node.login(runtime, &config.security(), own).await?);
+            }
+            config
         } else {
             let mut settings = read(self.config.as_deref())?;
             for text in &self.settings {
@@ -91,11 +100,11 @@ impl RunConnect {
 
 /// Runs until SIGINT or SIGTERM.
 pub async fn run(host: &Host, asked: RunConnect) -> Result<(), Problem> {
-    let config = asked.config()?;
+    let runtime = host.runtime();
+    let config = asked.config(&runtime).await?;
     config.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     let mut signals = host.shutdown_signal().map_err(|error| format!("cannot wait for signals: {error}"))?;
     let plugins = [milena_connect_files::plugins(), milena_connect_postgres::plugins()].concat();
-    let runtime = host.runtime();
     let worker = select! {
         started = Worker::start(&runtime, config, plugins) => {
             started.map_err(|error| format!("Connect cannot start: {error}"))?
@@ -103,7 +112,7 @@ pub async fn run(host: &Host, asked: RunConnect) -> Result<(), Problem> {
         _ = signals.next() => return Ok(()),
     };
     for address in worker.addresses() {
-        output::line(format_args!("milena: connect at http://{address}"));
+        output::line(format_args!("milena: connect at {}://{address}", worker.scheme()));
     }
     signals.next().await;
     select! {

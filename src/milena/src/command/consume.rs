@@ -6,7 +6,7 @@ mod group;
 use std::time::Duration;
 
 use clap::Args;
-use milena_client::registry::{RecordPart, SchemaId};
+use milena_client::registry::{RecordPart, Registry, SchemaId};
 use milena_client::{
     Client, ClientError, FetchOptions, Fetched, Isolation, OffsetSpec, PartitionReader, Record,
 };
@@ -17,6 +17,7 @@ use milena_types::{ErrorCode, Offset, PartitionIndex, Timestamp, TopicName};
 use serde_json::{Value, json};
 
 use self::decode::{Decoded, Decoder};
+use super::http_login::HttpLogin;
 use super::{Bootstrap, Problem, schema};
 use crate::output;
 
@@ -69,6 +70,8 @@ pub struct Consume {
     /// The Schema Registry; implies --decode [default: http://127.0.0.1:8081]
     #[arg(long, short = 'r', value_name = "URL")]
     registry: Option<String>,
+    #[command(flatten)]
+    login: HttpLogin,
     #[command(flatten)]
     bootstrap: Bootstrap,
 }
@@ -150,7 +153,7 @@ pub async fn run(host: &Host, consume: Consume) -> Result<(), Problem> {
 
 async fn run_alone(runtime: &Runtime, consume: Consume, topic: TopicName) -> Result<(), Problem> {
     let mut printer = Printer::new(runtime, &consume)?;
-    let client = consume.bootstrap.client(runtime);
+    let client = consume.bootstrap.client(runtime).await?;
     let partitions = partitions(&client, &topic, consume.partition).await?;
     let (sender, mut chunks) = mpsc::channel(CHUNKS_MAX);
     for partition in partitions {
@@ -261,9 +264,12 @@ struct Printer<'a> {
 
 impl<'a> Printer<'a> {
     fn new(runtime: &Runtime, consume: &'a Consume) -> Result<Printer<'a>, Problem> {
-        let url = consume.registry.as_deref().or(consume.decode.then_some(schema::DEFAULT_URL));
-        let decoder = url.map(|url| schema::connect(runtime, url).map(Decoder::new)).transpose()?;
-        Ok(Printer { consume, decoder })
+        if consume.registry.is_none() && !consume.decode {
+            return Ok(Printer { consume, decoder: None });
+        }
+        let file = consume.bootstrap.file.read()?;
+        let url = schema::url(consume.registry.as_deref(), &file, &consume.login.settings(&file)?)?;
+        Ok(Printer { consume, decoder: Some(Decoder::new(Registry::new(runtime, url))) })
     }
 
     /// Prints one record. Returns false if standard output is closed.

@@ -110,6 +110,7 @@ async fn live(
     tell: &mpsc::Sender<Told>,
 ) -> Result<(), Problem> {
     let id = config.node_id;
+    crate::logging::audit_to(config.security.audit_log.as_deref())?;
     // all nodes have the same `http.listeners`
     let mut companions =
         if id == NodeId(1) { Companions::of(runtime, &config).await? } else { Companions::default() };
@@ -117,6 +118,7 @@ async fn live(
         started = Node::start(runtime, config) => started.map_err(|error| format!("node {id}: {error}"))?,
         _ = &mut stopped => return Ok(()),
     };
+    companions.admit(runtime, &node).await?;
     let _ = tell.send(Told::Started).await;
     select! {
         reason = node.failed() => return Err(format!("node {id} failed: {reason}")),

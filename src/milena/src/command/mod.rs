@@ -1,5 +1,7 @@
 //! The command line: all options and their examples. There is one file per command.
 
+pub mod acl;
+pub mod client_file;
 pub mod cluster;
 pub mod companions;
 pub mod configuration;
@@ -9,7 +11,10 @@ pub mod consume;
 pub mod dev;
 pub mod format;
 pub mod group;
+pub mod http_login;
 pub mod moves;
+pub mod node_login;
+pub mod password;
 pub mod produce;
 pub mod registry;
 pub mod schema;
@@ -23,12 +28,15 @@ pub mod text;
 pub mod time;
 pub mod topic;
 pub mod txn;
+pub mod user;
 
 use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
 use milena_client::{Client, ClientConfig, HostPort};
 use milena_runtime::Runtime;
+
+use self::client_file::{CommandConfig, or_local};
 
 /// Kafka, durable by default, in one binary.
 #[derive(Parser)]
@@ -69,6 +77,10 @@ pub enum Command {
     Group(group::Group),
     /// List, describe and abort transactions; find hanging ones
     Txn(txn::Txn),
+    /// Create, list and delete the users that log in with SCRAM
+    User(user::User),
+    /// Allow and deny operations; list and remove ACLs
+    Acl(acl::Acl),
     /// Reset a stream processing application
     Streams(streams::Streams),
     /// Send lines from standard input as records
@@ -86,16 +98,17 @@ pub enum Command {
 /// The cluster to connect to.
 #[derive(Args, Clone)]
 pub struct Bootstrap {
-    /// The brokers to connect to first: HOST:PORT, separated by commas
+    /// The brokers to connect to first: HOST:PORT, separated by commas [default: 127.0.0.1:9092]
     #[arg(
         long,
         short = 'b',
         visible_alias = "bootstrap-server",
         value_name = "HOST:PORT",
-        default_value = "127.0.0.1:9092",
         value_delimiter = ','
     )]
-    pub bootstrap: Vec<HostPort>,
+    bootstrap: Vec<HostPort>,
+    #[command(flatten)]
+    file: CommandConfig,
 }
 
 /// How long a command tries to reach the cluster.
@@ -103,12 +116,11 @@ const PATIENCE: Duration = Duration::from_secs(10);
 
 impl Bootstrap {
     /// A client for this cluster.
-    fn client(&self, runtime: &Runtime) -> Client {
-        Client::new(
-            runtime,
-            self.bootstrap.clone(),
-            ClientConfig { api_timeout: PATIENCE, ..ClientConfig::default() },
-        )
+    async fn client(&self, runtime: &Runtime) -> Result<Client, Problem> {
+        let file = self.file.read()?;
+        let config = file.client_config(ClientConfig { api_timeout: PATIENCE, ..ClientConfig::default() })?;
+        let security = file.security().load(runtime).await.map_err(|error| file.problem(error))?;
+        Ok(Client::with_security(runtime, or_local(file.bootstrap(&self.bootstrap)?), config, security))
     }
 }
 

@@ -69,7 +69,7 @@ enum Codec {
 /// Sends records until standard input ends.
 pub async fn run(runtime: &Runtime, produce: Produce) -> Result<(), Problem> {
     let topic = TopicName::new(&produce.topic).map_err(|error| error.to_string())?;
-    let client = produce.bootstrap.client(runtime);
+    let client = produce.bootstrap.client(runtime).await?;
     let producer = Producer::new(&client, config(&produce));
     let mut acknowledged = 0u64;
     let mut waiting = VecDeque::new();

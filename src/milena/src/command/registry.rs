@@ -1,16 +1,21 @@
 //! `milena registry`: runs the Schema Registry beside any Kafka cluster, or as the child of `milena serve`.
 
+use std::collections::BTreeMap;
+
 use clap::Args;
+use milena_access::ClusterLogin;
+use milena_client::{HostPort, SecuritySettings};
 use milena_config::{
     Endpoint, HttpConfig, RegistryConfig, Setting, Settings, parse_set, read_properties, resolve_providers,
 };
 use milena_host::Host;
 use milena_http::Server;
 use milena_registry::Registry;
-use milena_runtime::select;
+use milena_runtime::{Runtime, select};
 
+use super::client_file::{brokers, or_local};
 use super::sources::{self, LocalSources};
-use super::{Bootstrap, Problem, companions};
+use super::{Problem, companions};
 use crate::output;
 
 /// The deepest valid JSON Schema needs more than the usual 2 MiB in an unoptimised build.
@@ -24,10 +29,18 @@ Examples:
   milena registry --listen 0.0.0.0:8081 --config registry.properties
   milena serve --set http.listeners=registry://127.0.0.1:8081     a broker with its own registry
 
-The keys are http.listeners, milena.http.* and milena.registry.*.")]
+The keys are http.listeners, milena.http.* and milena.registry.*; for the brokers, kafkastore.bootstrap.servers,
+kafkastore.security.protocol, kafkastore.ssl.* and kafkastore.sasl.*.")]
 pub struct RunRegistry {
-    #[command(flatten)]
-    bootstrap: Bootstrap,
+    /// The brokers to connect to first, separated by commas [default: kafkastore.bootstrap.servers, or 127.0.0.1:9092]
+    #[arg(
+        long,
+        short = 'b',
+        visible_alias = "bootstrap-server",
+        value_name = "HOST:PORT",
+        value_delimiter = ','
+    )]
+    bootstrap: Vec<HostPort>,
     /// The address for HTTP; port 0 selects a free port [default: http.listeners, or 127.0.0.1:8081]
     #[arg(long, value_name = "HOST:PORT", value_parser = Endpoint::parse)]
     listen: Option<Endpoint>,
@@ -42,6 +55,9 @@ pub struct RunRegistry {
     child: bool,
 }
 
+/// Confluent's prefix for the settings of the registry's own client.
+const STORE: &str = "kafkastore.";
+
 impl RunRegistry {
     fn settings(&self) -> Result<Vec<Setting>, Problem> {
         let mut all = Vec::new();
@@ -50,11 +66,14 @@ impl RunRegistry {
             all = read_properties(&bytes, file).map_err(|error| error.to_string())?;
         }
         for text in &self.settings {
-            all.push(parse_set(text).map_err(|error| format!("{text:?}: {error}"))?);
+            all.push(parse_set(text).map_err(|error| error.to_string())?);
         }
         // ignoring the keys of Confluent's file would select another topic, or drop authentication
         let is_foreign = |one: &&Setting| {
-            !companions::is_key("registry", &one.key) && !one.key.starts_with("config.providers")
+            let is_of_store = |key| key == "bootstrap.servers" || SecuritySettings::is_key(key);
+            !companions::is_key("registry", &one.key)
+                && !one.key.starts_with("config.providers")
+                && !one.key.strip_prefix(STORE).is_some_and(is_of_store)
         };
         if let Some(Setting { key, origin, .. }) = all.iter().find(is_foreign) {
             return Err(format!(
@@ -63,13 +82,35 @@ impl RunRegistry {
         }
         resolve_providers(all, &LocalSources).map_err(|error| error.to_string())
     }
+
+    async fn settings_and_login(&self, runtime: &Runtime) -> Result<(Settings, ClusterLogin), Problem> {
+        if self.child {
+            let parent = companions::attach_to_parent()?;
+            let login = match parent.login {
+                Some(node) => node.login(runtime, &SecuritySettings::default(), None).await?,
+                None => self.bootstrap.clone().into(),
+            };
+            return Ok((parent.settings, login));
+        }
+        let (store, own): (Vec<_>, Vec<_>) =
+            self.settings()?.into_iter().partition(|one| one.key.starts_with(STORE));
+        let store: BTreeMap<&str, &str> =
+            store.iter().map(|one| (&one.key[STORE.len()..], &*one.value)).collect();
+        let (settings, warnings) = Settings::from(own).map_err(|error| error.to_string())?;
+        warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+        let bootstrap = match store.get("bootstrap.servers").filter(|_| self.bootstrap.is_empty()) {
+            Some(text) => brokers(text).map_err(|error| format!("{STORE}bootstrap.servers: {error}"))?,
+            None => or_local(self.bootstrap.clone()),
+        };
+        let login = ClusterLogin::new(runtime, bootstrap, &store.iter().collect()).await;
+        Ok((settings, login.map_err(|error| format!("the keys below {STORE} are wrong: {error}"))?))
+    }
 }
 
 /// Runs until SIGINT or SIGTERM.
 pub async fn run(host: &Host, asked: RunRegistry) -> Result<(), Problem> {
-    let settings = if asked.child { companions::attach_to_parent()? } else { asked.settings()? };
-    let (settings, warnings) = Settings::from(settings).map_err(|error| error.to_string())?;
-    warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+    let runtime = host.runtime();
+    let (settings, login) = asked.settings_and_login(&runtime).await?;
     let http = HttpConfig::new(&settings).map_err(|error| error.to_string())?;
     let config = RegistryConfig::new(&settings).map_err(|error| error.to_string())?;
     let addresses = match asked.listen {
@@ -78,19 +119,21 @@ pub async fn run(host: &Host, asked: RunRegistry) -> Result<(), Problem> {
         None => http.registry.clone(),
     };
     let mut signals = host.shutdown_signal().map_err(|error| format!("cannot wait for signals: {error}"))?;
-    let runtime = host.runtime();
-    let registry = Registry::start(&runtime, asked.bootstrap.bootstrap, &config);
+    let failed = |error: &dyn std::fmt::Display| format!("the registry cannot start: {error}");
+    let protection =
+        login.protection(&runtime, "registry", &http, &addresses).await.map_err(|it| failed(&it))?;
+    let registry = Registry::start(&runtime, login, &config);
     let mut servers = Vec::new();
     for at in &addresses {
-        let server = Server::start(&runtime, at, &http, registry.clone()).await;
-        servers.push(server.map_err(|error| format!("the registry cannot start: {error}"))?);
+        let server = Server::start_protected(&runtime, at, &http, registry.clone(), protection.clone()).await;
+        servers.push(server.map_err(|error| failed(&error))?);
     }
     select! {
-        loaded = registry.load() => loaded.map_err(|error| format!("the registry cannot start: {error}"))?,
+        loaded = registry.load() => loaded.map_err(|error| failed(&error))?,
         _ = signals.next() => return Ok(()),
     }
     for server in &servers {
-        output::line(format_args!("milena: registry at http://{}", server.address()));
+        output::line(format_args!("milena: registry at {}://{}", protection.scheme(), server.address()));
     }
     signals.next().await;
     Ok(())

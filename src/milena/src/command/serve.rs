@@ -22,7 +22,7 @@ Examples:
   milena serve --data /var/lib/milena --listen 0.0.0.0:9092 --set advertised.listeners=PLAINTEXT://me:9092
   milena serve --config server.properties --set num.partitions=6
 
-Later sources win: the file, environment variables as in Kafka's container images (KAFKA_NUM_PARTITIONS sets\
+Later sources win: the file, environment variables as in Kafka's container images (KAFKA_NUM_PARTITIONS sets
 num.partitions), --data and --listen, --set. The keys are Kafka's. CLUSTER_ID is the id of a new cluster.")]
 pub struct Serve {
     /// The address for clients; port 0 selects a free port (listeners)
@@ -40,6 +40,7 @@ pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
         origin: Origin::CommandLine,
     };
     let Configured { node: config, cluster_id } = serve.configuration.read(serve.listen.map(flag))?;
+    crate::logging::audit_to(config.security.audit_log.as_deref())?;
     let (data, is_broker) = (config.log_dirs.join(","), config.roles.broker);
     let mut signals = host.shutdown_signal().map_err(|error| format!("cannot wait for signals: {error}"))?;
     let runtime = host.runtime();
@@ -59,6 +60,7 @@ pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
             node.cluster_id()
         );
     }
+    companions.admit(&runtime, &node).await?;
     greet(&node, &data, is_broker);
     select! {
         reason = node.failed() => return Err(format!("the node failed: {reason}")),

@@ -1,14 +1,21 @@
 //! `milena sql-server`: runs the SQL server beside any Kafka cluster, or as the child of `milena serve`.
 
+use std::collections::BTreeMap;
+
 use clap::Args;
-use milena_client::HostPort;
+use milena_access::{ClusterLogin, https_settings};
+use milena_client::{HostPort, SecuritySettings};
 use milena_config::{
-    Endpoint, HttpConfig, Origin, Setting, Settings, parse_set, read_properties, resolve_providers,
+    Endpoint, HttpConfig, HttpUser, Origin, Setting, Settings, parse_set, read_properties, resolve_providers,
 };
 use milena_host::Host;
-use milena_runtime::select;
+use milena_http::Url;
+use milena_runtime::{Runtime, select};
 use milena_sql::Server;
+use milena_tls::TlsConnector;
 
+use super::client_file::{brokers, or_local};
+use super::http_login::service_keys;
 use super::sources::{self, LocalSources};
 use super::{Problem, companions};
 use crate::output;
@@ -50,6 +57,7 @@ pub struct RunSqlServer {
 /// Everything that a server starts with.
 pub struct Config {
     bootstrap: Vec<HostPort>,
+    security: SecuritySettings,
     http: HttpConfig,
     sql: milena_sql::Settings,
     ignored: Vec<String>,
@@ -61,50 +69,81 @@ fn read(file: Option<&str>) -> Result<Vec<Setting>, Problem> {
     read_properties(&bytes, file).map_err(|error| error.to_string())
 }
 
-fn list<T>(setting: &Setting, parse: impl Fn(&str) -> Option<T>, expected: &str) -> Result<Vec<T>, Problem> {
-    let all: Option<_> = setting.value.split(',').map(|text| parse(text.trim())).collect();
-    all.ok_or_else(|| format!("{}: {} must be a list of {expected}", setting.origin, setting.key))
+/// The prefixes of the keys for the services that the server calls.
+const REGISTRY: &str = "ksql.schema.registry.";
+const CONNECT: &str = "ksql.connect.";
+
+/// The addresses in `listeners`, and whether they are https.
+fn listeners(setting: &Setting) -> Result<(Vec<Endpoint>, bool), Problem> {
+    let is_https = setting.value.trim().starts_with("https:");
+    let scheme = if is_https { "https://" } else { "http://" };
+    let parse = |text: &str| Endpoint::parse(text.trim().strip_prefix(scheme)?.trim_end_matches('/')).ok();
+    let all: Option<_> = setting.value.split(',').map(parse).collect();
+    let wrong = || {
+        format!("{}: listeners must be a list of http://host:port, or of https://host:port", setting.origin)
+    };
+    Ok((all.ok_or_else(wrong)?, is_https))
+}
+
+/// `own` are the keys `milena.http.*`. As in ksqlDB, https listeners also take the `ssl.*` keys among `values`.
+fn http_config(
+    own: Vec<Setting>,
+    listeners: Option<(Vec<Endpoint>, bool)>,
+    values: &BTreeMap<String, String>,
+) -> Result<HttpConfig, Problem> {
+    let is_https = listeners.as_ref().map(|(_, is_https)| *is_https);
+    let shared =
+        values.iter().filter(|_| is_https == Some(true)).map(|(key, value)| (key.as_str(), value.as_str()));
+    let all =
+        https_settings(shared, &Origin::Environment("the server's settings".into())).into_iter().chain(own);
+    let http = Settings::from(all).and_then(|(settings, _)| HttpConfig::new(&settings));
+    let http = http.map_err(|error| error.to_string())?;
+    match (is_https, http.tls.is_some()) {
+        (Some(true), false) => Err("https listeners need ssl.keystore.location".to_owned()),
+        (Some(false), true) => Err("listeners must be https, since a certificate is set".to_owned()),
+        _ => Ok(HttpConfig { sql: listeners.unwrap_or_default().0, ..http }),
+    }
 }
 
 fn config(settings: Vec<Setting>) -> Result<Config, Problem> {
-    let (mut sql, mut bootstrap, mut listeners) = (milena_sql::Settings::default(), Vec::new(), Vec::new());
-    let (mut http, mut ignored) = (Vec::new(), Vec::new());
-    for setting in resolve_providers(settings, &LocalSources).map_err(|error| error.to_string())? {
+    let (mut sql, mut bootstrap, mut addresses) = (milena_sql::Settings::default(), Vec::new(), None);
+    let (mut http, mut ignored, mut security) = (Vec::new(), Vec::new(), SecuritySettings::default());
+    let settings = resolve_providers(settings, &LocalSources).map_err(|error| error.to_string())?;
+    let values = BTreeMap::from_iter(settings.iter().map(|one| (one.key.clone(), one.value.clone())));
+    let is_of_url =
+        |key: &str| [REGISTRY, CONNECT].iter().any(|it| key.strip_prefix(it).is_some_and(Url::is_key));
+    for setting in settings {
+        let within = |problem: &dyn std::fmt::Display| format!("{}: {problem}", setting.origin);
         match setting.key.as_str() {
             "bootstrap.servers" => {
                 bootstrap =
-                    list(&setting, |it| it.trim_start_matches("PLAINTEXT://").parse().ok(), "host:port")?;
+                    brokers(&setting.value).map_err(|it| within(&format!("bootstrap.servers: {it}")))?;
             }
-            "listeners" => {
-                let parse =
-                    |text: &str| Endpoint::parse(text.strip_prefix("http://")?.trim_end_matches('/')).ok();
-                listeners = list(&setting, parse, "http://host:port")?;
-            }
+            "listeners" => addresses = Some(listeners(&setting)?),
             key if key.starts_with("milena.http.") && companions::is_key("sql", key) => http.push(setting),
-            key if key.starts_with("config.providers") => {}
-            key if sql
-                .set(key, setting.value.trim())
-                .map_err(|it| format!("{}: {it}", setting.origin))? => {}
+            key if key.starts_with("config.providers") || is_of_url(key) => {}
+            key if security.set(key.strip_prefix("ksql.streams.").unwrap_or(key), &setting.value) => {}
+            key if sql.set(key, setting.value.trim()).map_err(|it| within(&it))? => {}
             key if key.starts_with("milena.") => {
-                return Err(format!("{}: {key} is not a key of the SQL server", setting.origin));
+                return Err(within(&format!("{key} is not a key of the SQL server")));
             }
             _ => ignored.push(setting.key),
         }
     }
-    let http = HttpConfig::new(&Settings::from(http).map_err(|error| error.to_string())?.0);
-    Ok(Config {
-        bootstrap,
-        http: HttpConfig { sql: listeners, ..http.map_err(|error| error.to_string())? },
-        sql,
-        ignored,
-    })
+    security.parse().map_err(|error| error.to_string())?;
+    for (url, prefix) in [(&mut sql.registry, REGISTRY), (&mut sql.connect, CONNECT)] {
+        let configured = url.take().map(|url| url.with_settings(&service_keys(&values, prefix))).transpose();
+        *url = configured.map_err(|error| format!("the keys below {prefix} are wrong: {error}"))?;
+    }
+    Ok(Config { bootstrap, security, http: http_config(http, addresses, &values)?, sql, ignored })
 }
 
 /// The server of a node: the file that `milena.sql.config` names, with the node's listeners and HTTP settings. By default it
-/// uses the node's registry and Connect worker.
-pub fn of_node(node: &Settings) -> Result<Config, Problem> {
+/// uses the node's registry and Connect worker, where it logs in as `caller`, or else as the first of `milena.http.users`.
+pub fn of_node(node: &Settings, caller: Option<&HttpUser>) -> Result<Config, Problem> {
     let http = HttpConfig::new(node).map_err(|error| error.to_string())?;
     let mut settings = read(http.sql_config.as_deref())?;
+    settings.retain(|setting| setting.key != "listeners");
     for (key, value, _) in node.iter().filter(|(key, ..)| key.starts_with("milena.http.")) {
         settings.push(Setting { key: key.to_owned(), value: value.to_owned(), origin: Origin::CommandLine });
     }
@@ -114,8 +153,16 @@ pub fn of_node(node: &Settings) -> Result<Config, Problem> {
         if ["", "0.0.0.0", "::"].contains(&at.host.as_str()) {
             "127.0.0.1".clone_into(&mut at.host);
         }
-        let url: milena_http::Url = at.to_string().parse().ok()?;
-        Some(http.users.first().map_or(url.clone(), |user| url.with_user(&user.name, &user.password)))
+        let url = match http.tls.clone() {
+            // the certificate need not name the address at which this machine reaches itself
+            Some(tls) => format!("https://{at}").parse::<Url>().ok()?.with_tls(TlsConnector::pinned(tls)),
+            None => at.to_string().parse().ok()?,
+        };
+        Some(
+            caller
+                .or(http.users.first())
+                .map_or(url.clone(), |user| url.with_user(&user.name, &user.password)),
+        )
     };
     config.sql.registry = config.sql.registry.or(sibling(&http.registry));
     config.sql.connect = config.sql.connect.or(sibling(&http.connect));
@@ -124,55 +171,60 @@ pub fn of_node(node: &Settings) -> Result<Config, Problem> {
 }
 
 impl RunSqlServer {
-    fn config(self) -> Result<Config, Problem> {
-        let mut config = if self.child {
-            of_node(&Settings::from(companions::attach_to_parent()?).map_err(|error| error.to_string())?.0)?
+    async fn config(self, runtime: &Runtime) -> Result<(Config, ClusterLogin), Problem> {
+        let (mut config, node) = if self.child {
+            let parent = companions::attach_to_parent()?;
+            (of_node(&parent.settings, parent.login.as_ref().map(|node| &node.caller))?, parent.login)
         } else {
             let mut settings = read(self.config.as_deref())?;
             for text in &self.settings {
                 settings.push(parse_set(text).map_err(|error| error.to_string())?);
             }
-            config(settings)?
+            (config(settings)?, None)
         };
-        let local = || "127.0.0.1".to_owned();
-        if !self.bootstrap.is_empty() {
-            config.bootstrap = self.bootstrap;
-        } else if config.bootstrap.is_empty() {
-            config.bootstrap = vec![HostPort { host: local(), port: 9092 }];
-        }
+        let own = (!config.bootstrap.is_empty()).then(|| config.bootstrap.clone());
+        let login = match node {
+            Some(node) => node.login(runtime, &config.security, own).await?,
+            None => {
+                let bootstrap =
+                    if self.bootstrap.is_empty() { own.unwrap_or_default() } else { self.bootstrap };
+                ClusterLogin::new(runtime, or_local(bootstrap), &config.security).await?
+            }
+        };
         if self.listen.is_some() || config.http.sql.is_empty() {
-            config.http.sql = vec![self.listen.unwrap_or(Endpoint { host: local(), port: 8088 })];
+            config.http.sql =
+                vec![self.listen.unwrap_or(Endpoint { host: "127.0.0.1".to_owned(), port: 8088 })];
         }
         // each server on a machine needs its own
         if config.sql.streams.state_dir == milena_sql::Settings::default().streams.state_dir {
             config.sql.streams.state_dir = format!("/tmp/milena-sql-{}", config.http.sql[0].port);
         }
-        Ok(config)
+        Ok((config, login))
     }
 }
 
 /// Runs until SIGINT or SIGTERM.
 pub async fn run(host: &Host, asked: RunSqlServer) -> Result<(), Problem> {
-    let Config { bootstrap, http, sql, ignored } = asked.config()?;
-    ignored.iter().for_each(|key| tracing::warn!("{key} has no effect on the SQL server"));
-    let mut signals = host.shutdown_signal().map_err(|error| format!("cannot wait for signals: {error}"))?;
     let (runtime, failed) =
         (host.runtime(), |error: &dyn std::fmt::Display| format!("the SQL server cannot start: {error}"));
+    let (Config { http, sql, ignored, .. }, login) = asked.config(&runtime).await?;
+    ignored.iter().for_each(|key| tracing::warn!("{key} has no effect on the SQL server"));
+    let mut signals = host.shutdown_signal().map_err(|error| format!("cannot wait for signals: {error}"))?;
+    let protection =
+        login.protection(&runtime, "sql", &http, &http.sql).await.map_err(|error| failed(&error))?;
     let (server, mut listeners) =
-        (Server::new(&runtime, bootstrap, sql).map_err(|error| failed(&error))?, Vec::new());
+        (Server::new(&runtime, login, sql).map_err(|error| failed(&error))?, Vec::new());
     for at in &http.sql {
-        listeners.push(
-            milena_http::Server::start(&runtime, at, &http, server.clone())
-                .await
-                .map_err(|it| failed(&it))?,
-        );
+        let started =
+            milena_http::Server::start_protected(&runtime, at, &http, server.clone(), protection.clone());
+        listeners.push(started.await.map_err(|error| failed(&error))?);
     }
     select! {
         loaded = server.load() => loaded.map_err(|error| failed(&error))?,
         _ = signals.next() => return Ok(()),
     }
     for listener in &listeners {
-        output::line(format_args!("milena: sql at http://{}", listener.address()));
+        output::line(format_args!("milena: sql at {}://{}", protection.scheme(), listener.address()));
     }
     signals.next().await;
     select! {

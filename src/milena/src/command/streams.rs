@@ -34,7 +34,7 @@ enum Action {
 /// Runs the command.
 pub async fn run(runtime: &Runtime, streams: Streams) -> Result<(), Problem> {
     let Action::Reset { application, execute, bootstrap } = streams.action;
-    let client = bootstrap.client(runtime);
+    let client = bootstrap.client(runtime).await?;
     let reset = Reset::plan(&client, &application).await.map_err(|error| error.to_string())?;
     let deleted = reset.internal_topics.iter().map(|topic| vec![topic.to_string(), "delete".to_owned()]);
     let moved = reset.offsets.iter().map(|(at, start)| {

@@ -147,39 +147,45 @@ pub async fn run(host: &Host, topic: Topic) -> Result<(), Problem> {
         Action::Create { name, partitions, replication_factor, settings, bootstrap } => {
             let mut topic = NewTopic::new(&name, partitions, replication_factor);
             topic.configs = settings::pairs(&settings)?;
-            create(&bootstrap.client(runtime), topic).await
+            create(&bootstrap.client(runtime).await?, topic).await
         }
         Action::Delete { names, bootstrap } => {
             let names: Result<Vec<TopicName>, _> = names.iter().map(|name| TopicName::new(name)).collect();
             let names = names.map_err(|error| error.to_string())?;
-            delete(&bootstrap.client(runtime), &names).await
+            delete(&bootstrap.client(runtime).await?, &names).await
         }
         Action::Alter { name, settings, unset, bootstrap } => {
-            settings::alter(&bootstrap.client(runtime), Configured::Topic(&name), &settings, unset).await
+            settings::alter(&bootstrap.client(runtime).await?, Configured::Topic(&name), &settings, unset)
+                .await
         }
         Action::Settings { name, all, json, bootstrap } => {
-            settings::show(&bootstrap.client(runtime), Configured::Topic(&name), all, json).await
+            settings::show(&bootstrap.client(runtime).await?, Configured::Topic(&name), all, json).await
         }
         Action::List { json, bootstrap } => {
-            let cluster = bootstrap.client(runtime).list_topics().await.map_err(|error| error.to_string())?;
+            let cluster =
+                bootstrap.client(runtime).await?.list_topics().await.map_err(|error| error.to_string())?;
             list(&cluster, json);
             Ok(())
         }
         Action::Describe { names, json, bootstrap } => {
             let names: Result<Vec<TopicName>, _> = names.iter().map(|name| TopicName::new(name)).collect();
             let names = names.map_err(|error| error.to_string())?;
-            let cluster =
-                bootstrap.client(runtime).describe_topics(&names).await.map_err(|error| error.to_string())?;
+            let cluster = bootstrap
+                .client(runtime)
+                .await?
+                .describe_topics(&names)
+                .await
+                .map_err(|error| error.to_string())?;
             describe(&cluster, &names, json);
             Ok(())
         }
         Action::Reassign { name, to, partition, cancel, pace, bootstrap } => {
             let brokers = (!cancel).then_some(to.as_slice());
-            moves::send((host, &bootstrap.client(runtime)), &name, partition, brokers, pace).await
+            moves::send((host, &bootstrap.client(runtime).await?), &name, partition, brokers, pace).await
         }
-        Action::Moves { json, bootstrap } => moves::list(&bootstrap.client(runtime), json).await,
+        Action::Moves { json, bootstrap } => moves::list(&bootstrap.client(runtime).await?, json).await,
         Action::Elect { name, unclean, bootstrap } => {
-            moves::elect(&bootstrap.client(runtime), name.as_deref(), unclean).await
+            moves::elect(&bootstrap.client(runtime).await?, name.as_deref(), unclean).await
         }
     }
 }

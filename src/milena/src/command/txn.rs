@@ -97,7 +97,7 @@ pub async fn run(runtime: &Runtime, txn: Txn) -> Result<(), Problem> {
     | Action::Describe { common, .. }
     | Action::Abort { common, .. }
     | Action::FindHanging { common, .. }) = &txn.action;
-    let (client, json) = (&common.bootstrap.client(runtime), common.json);
+    let (client, json) = (&common.bootstrap.client(runtime).await?, common.json);
     match txn.action {
         Action::List { state, older_than, matching, .. } => {
             let mut filter = TransactionFilter::default();

@@ -13,6 +13,8 @@ use serde_json::{Value, json};
 
 use self::file::{Definition, Described};
 use super::Problem;
+use super::client_file::CommandConfig;
+use super::http_login::HttpLogin;
 use crate::output;
 
 /// Longer than a worker waits for its brokers.
@@ -30,9 +32,13 @@ Examples:
 pub struct Connector {
     #[command(subcommand)]
     action: Action,
-    /// A worker: http://[NAME:PASSWORD@]HOST:PORT
+    /// A worker: http[s]://[NAME:PASSWORD@]HOST:PORT
     #[arg(long, short = 'c', global = true, value_name = "URL", default_value = "http://127.0.0.1:8083")]
     connect: String,
+    #[command(flatten)]
+    login: HttpLogin,
+    #[command(flatten)]
+    config: CommandConfig,
     /// Print JSON
     #[arg(long, global = true)]
     json: bool,
@@ -112,9 +118,10 @@ struct Api {
     json: bool,
 }
 
-/// Runs the action. Clap does not parse the URL, because its errors would repeat a password.
-pub async fn run(runtime: &Runtime, Connector { action, connect, json }: Connector) -> Result<(), Problem> {
-    let url = connect.parse().map_err(|error| format!("--connect: {error}"))?;
+/// Runs the action.
+pub async fn run(runtime: &Runtime, connector: Connector) -> Result<(), Problem> {
+    let Connector { action, connect, login, config, json } = connector;
+    let url = login.settings(&config.read()?)?.url("--connect", &connect)?;
     let api = Api { client: HttpClient::new(runtime, url, TIMEOUT), json };
     match action {
         Action::Create { definition, replace } => api.create(definition.read()?, replace).await,

@@ -32,7 +32,7 @@ pub async fn run(host: &Host, consume: &Consume, topic: &TopicName, group: &str)
     let runtime = host.runtime();
     let mut printer = Printer::new(&runtime, consume)?;
     let mut signals = host.shutdown_signal().map_err(|error| format!("cannot wait for signals: {error}"))?;
-    let client = consume.bootstrap.client(&runtime);
+    let client = consume.bootstrap.client(&runtime).await?;
     let partitions = partitions(&client, topic, None).await?;
     let ends = match consume.exit {
         true => Some(

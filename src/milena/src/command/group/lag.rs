@@ -33,7 +33,7 @@ pub struct ShowLag {
 
 /// Shows the lag once, or until standard output is closed.
 pub async fn run(runtime: &Runtime, asked: ShowLag) -> Result<(), Problem> {
-    let client = asked.bootstrap.client(runtime);
+    let client = asked.bootstrap.client(runtime).await?;
     loop {
         let is_printed = show(&client, &asked).await?;
         let Some(seconds) = asked.watch.filter(|_| is_printed) else { return Ok(()) };

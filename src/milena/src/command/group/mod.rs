@@ -99,18 +99,22 @@ pub async fn run(runtime: &Runtime, group: Group) -> Result<(), Problem> {
     match group.action {
         Action::List { state, group_type, json, bootstrap } => {
             let filter = GroupFilter { states: state, types: group_type };
-            let groups =
-                bootstrap.client(runtime).list_groups(&filter).await.map_err(|error| error.to_string())?;
+            let groups = bootstrap
+                .client(runtime)
+                .await?
+                .list_groups(&filter)
+                .await
+                .map_err(|error| error.to_string())?;
             list(&groups, json);
             Ok(())
         }
         Action::Describe { groups, json, bootstrap } => {
-            describe(&bootstrap.client(runtime), &groups, json).await
+            describe(&bootstrap.client(runtime).await?, &groups, json).await
         }
         Action::Lag(lag) => lag::run(runtime, lag).await,
         Action::Reset(reset) => reset::run(runtime, reset).await,
         Action::Delete { groups, topic, bootstrap } => {
-            let client = bootstrap.client(runtime);
+            let client = bootstrap.client(runtime).await?;
             match topic.is_empty() {
                 true => delete(&client, &groups).await,
                 false => delete_offsets(&client, &groups, &topic).await,

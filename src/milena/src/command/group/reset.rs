@@ -79,7 +79,7 @@ type Targets = BTreeMap<String, BTreeMap<TopicPartition, Target>>;
 
 /// Shows the new offsets, and commits them with `--execute`.
 pub async fn run(runtime: &Runtime, reset: Reset) -> Result<(), Problem> {
-    let client = reset.bootstrap.client(runtime);
+    let client = reset.bootstrap.client(runtime).await?;
     let in_file = match &reset.from_file {
         Some(file) => {
             let name = file.clone();

@@ -7,18 +7,22 @@ use std::error::Error;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use milena_client::registry::{Registry, RegistryError, SchemaId, SchemaSource, SubjectVersion, Version};
+use milena_client::registry::{
+    Registry, RegistryError, SchemaId, SchemaSource, SubjectVersion, Url, Version,
+};
 use milena_runtime::Runtime;
 use serde_json::json;
 
 use self::file::FileOptions;
 use super::Problem;
+use super::client_file::{ClientFile, CommandConfig};
+use super::http_login::{HttpLogin, HttpSettings};
 use crate::output;
 
 type Outcome<T = ()> = Result<T, Box<dyn Error + Send + Sync>>;
 
 /// Where commands look for a registry.
-pub const DEFAULT_URL: &str = "http://127.0.0.1:8081";
+const DEFAULT_URL: &str = "http://127.0.0.1:8081";
 
 /// Manage the schemas of a Schema Registry.
 #[derive(Args)]
@@ -31,9 +35,13 @@ Examples:
 pub struct Schema {
     #[command(subcommand)]
     action: Action,
-    /// The registry: http://[NAME:PASSWORD@]HOST:PORT
-    #[arg(long, short = 'r', global = true, value_name = "URL", default_value = DEFAULT_URL)]
-    registry: String,
+    /// The registry: http[s]://[NAME:PASSWORD@]HOST:PORT [default: http://127.0.0.1:8081]
+    #[arg(long, short = 'r', global = true, value_name = "URL")]
+    registry: Option<String>,
+    #[command(flatten)]
+    login: HttpLogin,
+    #[command(flatten)]
+    file: CommandConfig,
     /// Print JSON
     #[arg(long, global = true)]
     json: bool,
@@ -98,15 +106,19 @@ fn parse_version(text: &str) -> Result<Version, String> {
     }
 }
 
-/// A client of the registry at `url`. Clap does not parse the URL, because its errors would repeat a password.
-pub fn connect(runtime: &Runtime, url: &str) -> Result<Registry, Problem> {
-    Ok(Registry::new(runtime, url.parse().map_err(|error| format!("--registry: {error}"))?))
+/// The registry that `--registry` has `given`, or else the first in the file's `schema.registry.url`.
+pub fn url(given: Option<&str>, file: &ClientFile, http: &HttpSettings) -> Result<Url, Problem> {
+    const KEY: &str = "schema.registry.url";
+    match (given, file.get(KEY).and_then(|all| all.split(',').next())) {
+        (None, Some(first)) => http.url(KEY, first),
+        _ => http.url("--registry", given.unwrap_or(DEFAULT_URL)),
+    }
 }
 
 /// The message for `error`, with advice if no registry answers.
 pub fn explain(error: &RegistryError) -> Problem {
     match error {
-        RegistryError::Unavailable(_) => format!(
+        RegistryError::Unavailable(_) if error.is_retriable() => format!(
             "{error}; name the registry with --registry, or start one with \
              milena serve --set http.listeners=registry://127.0.0.1:8081"
         ),
@@ -115,8 +127,12 @@ pub fn explain(error: &RegistryError) -> Problem {
 }
 
 /// Runs the action.
-pub async fn run(runtime: &Runtime, Schema { action, registry, json }: Schema) -> Result<(), Problem> {
-    let registry = connect(runtime, &registry)?;
+pub async fn run(
+    runtime: &Runtime,
+    Schema { action, registry, login, file, json }: Schema,
+) -> Result<(), Problem> {
+    let file = file.read()?;
+    let registry = Registry::new(runtime, url(registry.as_deref(), &file, &login.settings(&file)?)?);
     let outcome = match action {
         Action::Register(candidate) => {
             register(&registry.normalizing(candidate.normalize), &candidate, json).await

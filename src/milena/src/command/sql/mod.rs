@@ -7,6 +7,7 @@ mod print;
 use std::io::{self, IsTerminal, Read};
 
 use clap::Args;
+use milena_access::ClusterLogin;
 use milena_client::HostPort;
 use milena_host::{Host, ShutdownSignals};
 use milena_runtime::sync::mpsc;
@@ -14,6 +15,8 @@ use milena_runtime::{Runtime, select};
 use milena_sql::{Event, Sandbox, Settings, Shell, statements};
 use print::{Format, Printer};
 
+use super::client_file::{CommandConfig, or_local};
+use super::http_login::HttpLogin;
 use super::{Problem, schema, sources};
 use crate::output;
 
@@ -61,9 +64,13 @@ pub struct Sql {
     /// The SQL server; without --bootstrap it also runs the queries [default: http://127.0.0.1:8088]
     #[arg(long, short = 's', value_name = "URL")]
     server: Option<String>,
-    /// The Schema Registry, for records with a schema id
-    #[arg(long, short = 'r', value_name = "URL", default_value = schema::DEFAULT_URL)]
-    registry: String,
+    /// The Schema Registry, for records with a schema id [default: http://127.0.0.1:8081]
+    #[arg(long, short = 'r', value_name = "URL")]
+    registry: Option<String>,
+    #[command(flatten)]
+    login: HttpLogin,
+    #[command(flatten)]
+    config: CommandConfig,
     /// The ksql.service.id whose streams and tables queries can name
     #[arg(long, value_name = "ID", default_value = "default_")]
     service_id: String,
@@ -85,23 +92,21 @@ fn read(file: &str) -> Result<String, Problem> {
 }
 
 impl Sql {
-    fn shell(&self, runtime: &Runtime) -> Result<Shell, Problem> {
+    async fn shell(&self, runtime: &Runtime) -> Result<Shell, Problem> {
         let mut settings = Settings::default();
         settings.set("ksql.service.id", &self.service_id).map_err(|error| error.to_string())?;
-        settings.registry = Some(self.registry.parse().map_err(|error| format!("--registry: {error}"))?);
-        let server = self
-            .server
-            .as_deref()
-            .unwrap_or(DEFAULT_SERVER)
-            .parse()
-            .map_err(|it| format!("--server: {it}"))?;
-        let bootstrap = match (self.bootstrap.is_empty(), &self.server) {
-            (true, Some(_)) => None,
-            (true, None) => Some(vec![HostPort { host: "127.0.0.1".to_owned(), port: 9092 }]),
-            (false, _) => Some(self.bootstrap.clone()),
-        };
-        let mut shell =
-            Shell::new(runtime, bootstrap, server, &settings).map_err(|error| error.to_string())?;
+        let file = self.config.read()?;
+        let http = self.login.settings(&file)?;
+        settings.registry = Some(schema::url(self.registry.as_deref(), &file, &http)?);
+        let server = http.url("--server", self.server.as_deref().unwrap_or(DEFAULT_SERVER))?;
+        let mut brokers = None;
+        if self.server.is_none() || !self.bootstrap.is_empty() {
+            let login =
+                ClusterLogin::new(runtime, or_local(file.bootstrap(&self.bootstrap)?), &file.security())
+                    .await;
+            brokers = Some(login.map_err(|error| file.problem(error))?);
+        }
+        let mut shell = Shell::new(runtime, brokers, server, &settings).map_err(|error| error.to_string())?;
         for text in &self.properties {
             let (key, value) = text.split_once('=').ok_or("--set needs KEY=VALUE")?;
             shell.session.set(key, value).map_err(|error| error.to_string())?;
@@ -236,7 +241,7 @@ pub async fn run(host: &Host, asked: Sql) -> Result<(), Problem> {
     };
     let signals = host.shutdown_signal().map_err(|error| format!("cannot wait for signals: {error}"))?;
     let printer = Printer::new(&runtime, if asked.json { Format::Json } else { asked.format });
-    let mut runner = Runner { shell: asked.shell(&runtime)?, printer, signals };
+    let mut runner = Runner { shell: asked.shell(&runtime).await?, printer, signals };
     match script {
         Some(script) => runner.script(&script, asked.file.as_deref(), 0).await,
         None => {

@@ -1,0 +1,138 @@
+//! `milena user`: creates, lists and deletes the users that log in with SCRAM.
+
+use clap::{Args, Subcommand};
+use milena_client::{Client, ScramMechanism, ScramUser};
+use milena_runtime::Runtime;
+use serde_json::{Value, json};
+
+use super::{Bootstrap, Problem, password};
+use crate::output;
+
+/// Manage SCRAM users.
+#[derive(Args)]
+#[command(after_help = "\
+Examples:
+  milena user create ann --command-config admin.properties       asks for the password
+  milena user create orders-app --password-file secret.txt
+  milena user create ann --replace                               a new password
+  milena user list --json")]
+pub struct User {
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(Subcommand)]
+enum Action {
+    /// Create a user; the password comes from a prompt, standard input or a file
+    Create {
+        /// The name; in ACLs it is User:NAME
+        #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
+        name: String,
+        /// A file with the password, or - for standard input
+        #[arg(long, value_name = "FILE")]
+        password_file: Option<String>,
+        /// SCRAM-SHA-256 or SCRAM-SHA-512 [default: both]
+        #[arg(long, value_parser = parse_mechanism)]
+        mechanism: Option<ScramMechanism>,
+        /// The rounds of hashing, from 4096 to 16384
+        #[arg(long, default_value_t = ScramMechanism::MIN_ITERATIONS, value_parser = parse_iterations)]
+        iterations: i32,
+        /// Replace the password if the user exists
+        #[arg(long)]
+        replace: bool,
+        #[command(flatten)]
+        bootstrap: Bootstrap,
+    },
+    /// List the users with their mechanisms
+    List {
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+        #[command(flatten)]
+        bootstrap: Bootstrap,
+    },
+    /// Delete users; their ACLs and open connections stay
+    Delete {
+        /// The users
+        #[arg(required = true)]
+        names: Vec<String>,
+        #[command(flatten)]
+        bootstrap: Bootstrap,
+    },
+}
+
+fn parse_mechanism(text: &str) -> Result<ScramMechanism, &'static str> {
+    ScramMechanism::from_name(&text.to_ascii_uppercase()).ok_or("expected SCRAM-SHA-256 or SCRAM-SHA-512")
+}
+
+fn parse_iterations(text: &str) -> Result<i32, String> {
+    let (min, max) = (ScramMechanism::MIN_ITERATIONS, ScramMechanism::MAX_ITERATIONS);
+    text.parse()
+        .ok()
+        .filter(|it| (min..=max).contains(it))
+        .ok_or(format!("expected a number from {min} to {max}"))
+}
+
+/// Runs the action.
+pub async fn run(runtime: &Runtime, user: User) -> Result<(), Problem> {
+    match user.action {
+        Action::Create { name, password_file, mechanism, iterations, replace, bootstrap } => {
+            if name.starts_with("User:") {
+                return Err("leave out User: here; only ACLs have it in front of the name".to_owned());
+            }
+            let client = bootstrap.client(runtime).await?;
+            let old = client.scram_users().await.map_err(|error| error.to_string())?.remove(&name);
+            if old.is_some() && !replace {
+                return Err(format!("user {name} exists; use --replace to give it a new password"));
+            }
+            let password = password::new(password_file.as_deref())?;
+            for one in ScramMechanism::ALL {
+                let changed = if mechanism.is_none_or(|wanted| wanted == one) {
+                    client.set_scram_password(&name, one, &password, iterations).await
+                } else if old.as_ref().is_some_and(|old| old.contains_key(&one)) {
+                    // the old password must stop working
+                    client.delete_scram_password(&name, one).await
+                } else {
+                    Ok(())
+                };
+                changed.map_err(|error| error.to_string())?;
+            }
+            let done = if old.is_some() { "replaced the password of" } else { "created" };
+            output::line(format_args!("{done} user {}", output::printable(&name)));
+            Ok(())
+        }
+        Action::List { json, bootstrap } => list(&bootstrap.client(runtime).await?, json).await,
+        Action::Delete { names, bootstrap } => delete(&bootstrap.client(runtime).await?, &names).await,
+    }
+}
+
+async fn list(client: &Client, as_json: bool) -> Result<(), Problem> {
+    let users = client.scram_users().await.map_err(|error| error.to_string())?;
+    if as_json {
+        let credential = |(mechanism, iterations): (&ScramMechanism, &i32)| json!({ "mechanism": mechanism.name(), "iterations": iterations });
+        output::json_array(users.iter().map(|(name, user)| {
+            json!({ "name": name, "credentials": Value::from_iter(user.iter().map(credential)) })
+        }));
+        return Ok(());
+    }
+    let row = |(name, user): (&String, &ScramUser)| {
+        vec![name.clone(), Vec::from_iter(user.keys().map(|mechanism| mechanism.name())).join(", ")]
+    };
+    output::table(&["USER", "MECHANISMS"], &Vec::from_iter(users.iter().map(row)));
+    Ok(())
+}
+
+/// Deletes nothing if one of the users does not exist.
+async fn delete(client: &Client, names: &[String]) -> Result<(), Problem> {
+    let users = client.scram_users().await.map_err(|error| error.to_string())?;
+    if let Some(unknown) = names.iter().find(|name| !users.contains_key(*name)) {
+        return Err(format!("there is no SCRAM user {unknown}"));
+    }
+    for (name, user) in users.iter().filter(|(name, _)| names.contains(name)) {
+        for mechanism in user.keys() {
+            client.delete_scram_password(name, *mechanism).await.map_err(|error| error.to_string())?;
+        }
+        output::line(format_args!("deleted user {}", output::printable(name)));
+    }
+    Ok(())
+}
