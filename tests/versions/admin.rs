@@ -3,8 +3,14 @@
 
 use milena_rpc::RpcClient;
 use milena_types::ErrorCode;
+use milena_wire::messages::alter_client_quotas_request::{
+    AlterClientQuotasRequest, EntityData, EntryData, OpData,
+};
 use milena_wire::messages::alter_configs_request::{
     AlterConfigsRequest, AlterConfigsResource, AlterableConfig,
+};
+use milena_wire::messages::alter_user_scram_credentials_request::{
+    AlterUserScramCredentialsRequest, ScramCredentialDeletion,
 };
 use milena_wire::messages::create_acls_request::{AclCreation, CreateAclsRequest};
 use milena_wire::messages::create_delegation_token_request::CreateDelegationTokenRequest;
@@ -26,12 +32,14 @@ use super::TOPIC;
 
 /// The APIs that are tested here. They must be advertised, because clients fail or disable features
 /// otherwise.
-pub(super) const ASKED: [ApiKey; 14] = [
+pub(super) const ASKED: [ApiKey; 16] = [
     ApiKey::AlterConfigs,
     ApiKey::ListConfigResources,
     ApiKey::DescribeProducers,
     ApiKey::DescribeClientQuotas,
     ApiKey::DescribeUserScramCredentials,
+    ApiKey::AlterClientQuotas,
+    ApiKey::AlterUserScramCredentials,
     ApiKey::DescribeAcls,
     ApiKey::CreateAcls,
     ApiKey::DeleteAcls,
@@ -58,6 +66,24 @@ pub(super) async fn ask(client: &RpcClient, key: ApiKey, version: i16) {
             let reply = client.call_at(version, &DescribeUserScramCredentialsRequest::default()).await;
             let reply = reply.expect("it is answered");
             assert_eq!((reply.error_code, reply.results), (0, Vec::new()));
+        }
+        ApiKey::AlterClientQuotas => {
+            let (entity_type, entity_name) = (Str::from("user"), Some(Str::from("ann")));
+            let entity = vec![EntityData { entity_type, entity_name, ..Default::default() }];
+            let ops = vec![OpData { key: Str::from("producer_byte_rate"), value: 1e6, ..Default::default() }];
+            let entries = vec![EntryData { entity, ops, ..Default::default() }];
+            let request = AlterClientQuotasRequest { entries, validate_only: true, ..Default::default() };
+            assert_eq!(
+                client.call_at(version, &request).await.expect("it is answered").entries[0].error_code,
+                0
+            );
+        }
+        ApiKey::AlterUserScramCredentials => {
+            let deletions =
+                vec![ScramCredentialDeletion { name: Str::from("ann"), mechanism: 1, ..Default::default() }];
+            let request = AlterUserScramCredentialsRequest { deletions, ..Default::default() };
+            let reply = client.call_at(version, &request).await.expect("it is answered");
+            assert_eq!(reply.results[0].error_code, ErrorCode::ResourceNotFound.code());
         }
         other => {
             assert_eq!(refusal(client, other, version).await, expected_refusal(other), "{}", other.name())

@@ -125,6 +125,7 @@ impl Member {
             server: self.config.clone(),
             cluster_id: CLUSTER.to_owned(),
             advertised: self.config.advertised_listeners.clone(),
+            inter_broker: Default::default(),
             shutdown_patience: Duration::from_secs(5),
             checkpoint_interval: Duration::from_secs(1),
         };

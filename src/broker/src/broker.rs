@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use milena_metalog::MetaLog;
+use milena_rpc::Request;
 use milena_runtime::sync::{Mutex, Semaphore, mpsc};
 use milena_runtime::{Lane, OffLane, Runtime};
+use milena_security::acl::{Access, Authorizer, Caller};
 use milena_types::Uuid;
 
 use crate::batch_validation::Validators;
@@ -30,6 +32,7 @@ use crate::metadata_view::MetadataView;
 use crate::partition::PartitionServices;
 use crate::partition::report_queue::ReportQueue;
 use crate::partition::settings::BrokerSettings;
+use crate::quotas::Quotas;
 use crate::registration::Registration;
 use crate::replication::fetcher::FetcherContext;
 use crate::replication::fetchers::Fetchers;
@@ -45,6 +48,9 @@ pub struct Broker {
     pub(crate) runtime: Runtime,
     pub(crate) config: Arc<BrokerConfig>,
     pub(crate) metadata: MetadataView,
+    /// `None`: every client may do everything.
+    authorizer: Option<Authorizer>,
+    pub(crate) quotas: Quotas,
     pub(crate) registration: Registration,
     pub(crate) controller: ControllerClient,
     pub(crate) directories: LogDirectories,
@@ -136,6 +142,8 @@ impl Broker {
         }));
         Broker {
             runtime: runtime.clone(),
+            authorizer: Authorizer::from_config(&config.server.security),
+            quotas: Quotas::new(runtime, &metadata, &config.server),
             purgatory: services.purgatory.clone(),
             fetch_sessions: FetchSessions::new(runtime, config.server.fetch_session_slots),
             validators: Validators::new(runtime, &off_lane),
@@ -269,6 +277,20 @@ impl Broker {
     /// As [`Broker::snapshot`], for callers that cannot await.
     pub fn snapshot_now(&self) -> Arc<Snapshot> {
         self.metadata.snapshot_now()
+    }
+
+    /// Waits until a snapshot is published that meets `condition`.
+    pub async fn until(&self, condition: impl FnMut(&Snapshot) -> bool) {
+        self.metadata.until(condition).await;
+    }
+
+    /// What `request` may do under the newest published ACLs.
+    pub(crate) fn access(&self, request: &Request) -> Access {
+        let Some(authorizer) = &self.authorizer else { return Access::OPEN };
+        let (principal, address) =
+            (request.connection.identity.principal.clone(), request.connection.peer.ip());
+        let caller = Caller { principal, address, api: request.key };
+        Access::new(authorizer, self.snapshot_now().image.acls(), caller, self.runtime.clock.now())
     }
 
     /// Waits until the node must stop, and returns the reason. The failure of one of several log directories is not

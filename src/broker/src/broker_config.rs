@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use milena_config::{Listener, ServerConfig};
+use milena_rpc::ClientSecurity;
 
 /// The configuration of a broker.
 #[derive(Clone, Debug)]
@@ -13,6 +14,8 @@ pub struct BrokerConfig {
     pub cluster_id: String,
     /// The addresses for clients: the configured listeners with the ports that the system chose.
     pub advertised: Vec<Listener>,
+    /// TLS and the login for connections to other brokers.
+    pub inter_broker: ClientSecurity,
     /// How long a stop waits for the controller to move leadership away.
     pub shutdown_patience: Duration,
     /// How often recovery points are written; Kafka's `log.flush.offset.checkpoint.interval.ms`.

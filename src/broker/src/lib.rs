@@ -19,6 +19,7 @@ mod maintenance;
 mod metadata_updates;
 mod metadata_view;
 mod partition;
+mod quotas;
 mod registration;
 mod replication;
 mod replication_throttles;

@@ -1,6 +1,7 @@
 //! The metadata that this broker shows its clients and its own tasks. It must never go back to older metadata.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use milena_metadata::Image;
 use milena_probe::always;
@@ -14,6 +15,7 @@ use crate::snapshot::Snapshot;
 pub(crate) struct MetadataView {
     snapshot: Shared<Arc<Snapshot>>,
     published: Arc<Signal>,
+    has_quotas: Arc<AtomicBool>,
 }
 
 impl MetadataView {
@@ -26,7 +28,11 @@ impl MetadataView {
             hosted: Default::default(),
             settings: Default::default(),
         };
-        MetadataView { snapshot: runtime.shared(Arc::new(empty)), published: Arc::new(Signal::new()) }
+        MetadataView {
+            snapshot: runtime.shared(Arc::new(empty)),
+            published: Arc::new(Signal::new()),
+            has_quotas: Arc::default(),
+        }
     }
 
     /// The newest snapshot.
@@ -39,6 +45,12 @@ impl MetadataView {
         self.snapshot.with_now(|snapshot| snapshot.clone())
     }
 
+    /// Whether the newest snapshot has any client quota. Every request asks, so this takes no lock.
+    #[inline]
+    pub(crate) fn has_quotas(&self) -> bool {
+        self.has_quotas.load(Ordering::Relaxed)
+    }
+
     /// Replaces the snapshot.
     pub(crate) async fn publish(&self, next: Snapshot) {
         let next = Arc::new(next);
@@ -48,6 +60,7 @@ impl MetadataView {
                     next.image.next_offset() >= snapshot.image.next_offset(),
                     "C8: the metadata that handlers see never goes back"
                 );
+                self.has_quotas.store(!next.image.client_quotas().is_empty(), Ordering::Relaxed);
                 *snapshot = next;
             })
             .await;

@@ -1,10 +1,13 @@
 //! The APIs that this broker serves, and their handlers. ApiVersions returns exactly those in `SERVED`.
 
+use std::net::IpAddr;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
+use std::time::Duration;
 
 use milena_rpc::{Call, Reply, ReplyFuture, Request, Service};
 use milena_runtime::BoxFuture;
+use milena_security::acl::Access;
 use milena_wire::ApiKey;
 
 use crate::broker::Broker;
@@ -63,7 +66,9 @@ pub const SERVED: &[ApiKey] = &[
     ApiKey::DeleteGroups,
     ApiKey::ListConfigResources,
     ApiKey::DescribeClientQuotas,
+    ApiKey::AlterClientQuotas,
     ApiKey::DescribeUserScramCredentials,
+    ApiKey::AlterUserScramCredentials,
     ApiKey::DescribeProducers,
     ApiKey::DescribeAcls,
     ApiKey::CreateAcls,
@@ -84,104 +89,141 @@ impl Service for BrokerService {
         SERVED.contains(&key).then(|| key.versions())
     }
 
+    fn admits(&self, peer: IpAddr) -> Result<(), Duration> {
+        self.0.quotas.admits(peer)
+    }
+
     fn call<'a>(&'a self, request: Request) -> BoxFuture<'a, Call> {
-        Box::pin(self.answer(request))
+        match self.0.quotas.account(&request) {
+            None => Box::pin(self.answer(request)),
+            Some(account) => Box::pin(account.serve(request, |request| self.answer(request))),
+        }
     }
 }
 
+/// Each handler gets the request's [`Access`] and checks it, unless its API is open to every client or is authorized by
+/// the controller.
 impl BrokerService {
     /// Produce requests are pipelined. After any other request, the next one of the same connection waits for the
     /// answer, and sees its effects.
     async fn answer(&self, request: Request) -> Call {
         let broker = &self.0;
+        let access = &broker.access(&request);
         match request.key {
-            ApiKey::Produce => Call::pipelined(handler::produce::handle(broker, request).await),
-            ApiKey::Fetch => handler::fetch::handle(broker, request).await,
-            ApiKey::ListOffsets => handler::list_offsets::handle(broker, request).await.into(),
-            ApiKey::OffsetForLeaderEpoch => {
-                handler::offset_for_leader_epoch::handle(broker, request).await.into()
-            }
-            ApiKey::Metadata => handler::metadata::handle(broker, request).await.into(),
+            ApiKey::Produce => Call::pipelined(handler::produce::handle(broker, access, request).await),
+            ApiKey::Fetch => handler::fetch::handle(broker, access, request).await,
+            // open to every client
             ApiKey::ApiVersions => handler::api_versions::handle(broker, SERVED, request).await.into(),
-            ApiKey::CreateTopics => handler::create_topics::handle(broker, request).await.into(),
-            ApiKey::DeleteTopics => handler::delete_topics::handle(broker, request).await.into(),
-            ApiKey::DeleteRecords => handler::delete_records::handle(broker, request).await.into(),
-            ApiKey::CreatePartitions => handler::create_partitions::handle(broker, request).await.into(),
-            ApiKey::ElectLeaders => handler::elect_leaders::handle(broker, request).await.into(),
-            ApiKey::UnregisterBroker | ApiKey::UnregisterController => {
-                handler::unregister::handle(broker, request).await.into()
+            ApiKey::SaslHandshake | ApiKey::SaslAuthenticate => handler::sasl::handle(request).await.into(),
+            _ => self.answer_other(access, request).await.into(),
+        }
+    }
+
+    /// Answers requests about topics, transactions and the cluster.
+    async fn answer_other(&self, access: &Access, request: Request) -> ReplyFuture {
+        let broker = &self.0;
+        match request.key {
+            ApiKey::ListOffsets => handler::list_offsets::handle(broker, access, request).await,
+            ApiKey::OffsetForLeaderEpoch => {
+                handler::offset_for_leader_epoch::handle(broker, access, request).await
             }
-            ApiKey::UpdateFeatures => handler::update_features::handle(broker, request).await.into(),
-            ApiKey::AlterPartitionReassignments | ApiKey::ListPartitionReassignments => {
-                handler::reassignments::handle(broker, request).await.into()
-            }
-            ApiKey::InitProducerId => handler::init_producer_id::handle(broker, request).await.into(),
+            ApiKey::Metadata => handler::metadata::handle(broker, access, request).await,
+            ApiKey::DeleteRecords => handler::delete_records::handle(broker, access, request).await,
+            ApiKey::InitProducerId => handler::init_producer_id::handle(broker, access, request).await,
             ApiKey::AddPartitionsToTxn => {
-                handler::add_partitions_to_txn::handle(broker, request).await.into()
+                handler::add_partitions_to_txn::handle(broker, access, request).await
             }
-            ApiKey::AddOffsetsToTxn => handler::add_offsets_to_txn::handle(broker, request).await.into(),
-            ApiKey::TxnOffsetCommit => handler::txn_offset_commit::handle(broker, request).await.into(),
-            ApiKey::EndTxn => handler::end_txn::handle(broker, request).await.into(),
-            ApiKey::WriteTxnMarkers => handler::write_txn_markers::handle(broker, request).await.into(),
+            ApiKey::AddOffsetsToTxn => handler::add_offsets_to_txn::handle(broker, access, request).await,
+            ApiKey::TxnOffsetCommit => handler::txn_offset_commit::handle(broker, access, request).await,
+            ApiKey::EndTxn => handler::end_txn::handle(broker, access, request).await,
+            ApiKey::WriteTxnMarkers => handler::write_txn_markers::handle(broker, access, request).await,
             ApiKey::DescribeTransactions => {
-                handler::describe_transactions::handle(broker, request).await.into()
+                handler::describe_transactions::handle(broker, access, request).await
             }
-            ApiKey::ListTransactions => handler::list_transactions::handle(broker, request).await.into(),
-            ApiKey::DescribeCluster => handler::describe_cluster::handle(broker, request).await.into(),
+            ApiKey::ListTransactions => handler::list_transactions::handle(broker, access, request).await,
+            ApiKey::DescribeCluster => handler::describe_cluster::handle(broker, access, request).await,
             ApiKey::DescribeTopicPartitions => {
-                handler::describe_topic_partitions::handle(broker, request).await.into()
-            }
-            ApiKey::DescribeQuorum | ApiKey::AddRaftVoter | ApiKey::RemoveRaftVoter => {
-                handler::pass_on::handle(broker, request).await.into()
+                handler::describe_topic_partitions::handle(broker, access, request).await
             }
             ApiKey::AlterReplicaLogDirs => {
-                handler::alter_replica_log_dirs::handle(broker, request).await.into()
+                handler::alter_replica_log_dirs::handle(broker, access, request).await
             }
-            ApiKey::DescribeLogDirs => handler::describe_log_dirs::handle(broker, request).await.into(),
-            ApiKey::DescribeConfigs => handler::describe_configs::handle(broker, request).await.into(),
-            ApiKey::IncrementalAlterConfigs => {
-                handler::alter_configs::handle_incremental(broker, request).await.into()
-            }
-            ApiKey::AlterConfigs => handler::alter_configs::handle(broker, request).await.into(),
-            ApiKey::FindCoordinator => handler::find_coordinator::handle(broker, request).await.into(),
+            ApiKey::DescribeLogDirs => handler::describe_log_dirs::handle(broker, access, request).await,
+            ApiKey::DescribeConfigs => handler::describe_configs::handle(broker, access, request).await,
+            ApiKey::FindCoordinator => handler::find_coordinator::handle(broker, access, request).await,
+            ApiKey::DescribeProducers => handler::describe_producers::handle(broker, access, request).await,
             ApiKey::ListConfigResources
+            | ApiKey::DescribeAcls
             | ApiKey::DescribeClientQuotas
             | ApiKey::DescribeUserScramCredentials => {
-                handler::describe_metadata::handle(broker, request).await.into()
+                handler::describe_metadata::handle(broker, access, request).await
             }
-            ApiKey::DescribeProducers => handler::describe_producers::handle(broker, request).await.into(),
-            ApiKey::DescribeAcls | ApiKey::CreateAcls | ApiKey::DeleteAcls => {
-                handler::acls::handle(request).await.into()
-            }
-            ApiKey::SaslHandshake | ApiKey::SaslAuthenticate => handler::sasl::handle(request).await.into(),
             ApiKey::CreateDelegationToken
             | ApiKey::RenewDelegationToken
             | ApiKey::ExpireDelegationToken
-            | ApiKey::DescribeDelegationToken => handler::delegation_tokens::handle(request).await.into(),
-            _ => self.answer_member(request).await.into(),
+            | ApiKey::DescribeDelegationToken => {
+                handler::delegation_tokens::handle(broker, access, request).await
+            }
+            _ => self.answer_member(access, request).await,
         }
     }
 
     /// Answers requests of groups and their members.
-    async fn answer_member(&self, request: Request) -> ReplyFuture {
+    async fn answer_member(&self, access: &Access, request: Request) -> ReplyFuture {
         let broker = &self.0;
         match request.key {
-            ApiKey::JoinGroup => handler::join_group::handle(broker, request).await,
-            ApiKey::SyncGroup => handler::sync_group::handle(broker, request).await,
-            ApiKey::Heartbeat => handler::heartbeat::handle(broker, request).await,
-            ApiKey::LeaveGroup => handler::leave_group::handle(broker, request).await,
+            ApiKey::JoinGroup => handler::join_group::handle(broker, access, request).await,
+            ApiKey::SyncGroup => handler::sync_group::handle(broker, access, request).await,
+            ApiKey::Heartbeat => handler::heartbeat::handle(broker, access, request).await,
+            ApiKey::LeaveGroup => handler::leave_group::handle(broker, access, request).await,
             ApiKey::ConsumerGroupHeartbeat => {
-                handler::consumer_group_heartbeat::handle(broker, request).await
+                handler::consumer_group_heartbeat::handle(broker, access, request).await
             }
-            ApiKey::ConsumerGroupDescribe => handler::consumer_group_describe::handle(broker, request).await,
-            ApiKey::OffsetCommit => handler::offset_commit::handle(broker, request).await,
-            ApiKey::OffsetFetch => handler::offset_fetch::handle(broker, request).await,
-            ApiKey::OffsetDelete => handler::offset_delete::handle(broker, request).await,
-            ApiKey::ListGroups => handler::list_groups::handle(broker, request).await,
-            ApiKey::StreamsGroupHeartbeat => handler::streams_group_heartbeat::handle(broker, request).await,
-            ApiKey::StreamsGroupDescribe => handler::streams_group_describe::handle(broker, request).await,
-            ApiKey::DescribeGroups => handler::describe_groups::handle(broker, request).await,
-            ApiKey::DeleteGroups => handler::delete_groups::handle(broker, request).await,
+            ApiKey::ConsumerGroupDescribe => {
+                handler::consumer_group_describe::handle(broker, access, request).await
+            }
+            ApiKey::OffsetCommit => handler::offset_commit::handle(broker, access, request).await,
+            ApiKey::OffsetFetch => handler::offset_fetch::handle(broker, access, request).await,
+            ApiKey::OffsetDelete => handler::offset_delete::handle(broker, access, request).await,
+            ApiKey::ListGroups => handler::list_groups::handle(broker, access, request).await,
+            ApiKey::StreamsGroupHeartbeat => {
+                handler::streams_group_heartbeat::handle(broker, access, request).await
+            }
+            ApiKey::StreamsGroupDescribe => {
+                handler::streams_group_describe::handle(broker, access, request).await
+            }
+            ApiKey::DescribeGroups => handler::describe_groups::handle(broker, access, request).await,
+            ApiKey::DeleteGroups => handler::delete_groups::handle(broker, access, request).await,
+            _ => self.forward(request).await,
+        }
+    }
+
+    /// Forwards requests with the client's identity to the controller, which authorizes them.
+    async fn forward(&self, request: Request) -> ReplyFuture {
+        let broker = &self.0;
+        match request.key {
+            ApiKey::CreateTopics => handler::create_topics::handle(broker, request).await,
+            ApiKey::DeleteTopics => handler::delete_topics::handle(broker, request).await,
+            ApiKey::CreatePartitions => handler::create_partitions::handle(broker, request).await,
+            ApiKey::ElectLeaders => handler::elect_leaders::handle(broker, request).await,
+            ApiKey::UpdateFeatures => handler::update_features::handle(broker, request).await,
+            ApiKey::AlterConfigs => handler::alter_configs::handle(broker, request).await,
+            ApiKey::IncrementalAlterConfigs => {
+                handler::alter_configs::handle_incremental(broker, request).await
+            }
+            ApiKey::UnregisterBroker | ApiKey::UnregisterController => {
+                handler::unregister::handle(broker, request).await
+            }
+            ApiKey::AlterPartitionReassignments | ApiKey::ListPartitionReassignments => {
+                handler::reassignments::handle(broker, request).await
+            }
+            ApiKey::DescribeQuorum | ApiKey::AddRaftVoter | ApiKey::RemoveRaftVoter => {
+                handler::pass_on::handle(broker, request).await
+            }
+            ApiKey::CreateAcls
+            | ApiKey::DeleteAcls
+            | ApiKey::AlterClientQuotas
+            | ApiKey::AlterUserScramCredentials => handler::alter_security::handle(broker, request).await,
             other => {
                 let reason = format!("{} is not served here", other.name());
                 Reply::Close { reason }.ready()
@@ -204,6 +246,25 @@ mod tests {
         assert_eq!(once.len(), SERVED.len());
         for key in SERVED {
             assert!(key.is_served_by(ApiListener::Broker), "{key} is no API of a broker");
+        }
+    }
+
+    /// A new API needs a decision about its permissions: a row for operators, and a comparison with Kafka.
+    #[test]
+    fn every_served_api_has_documented_and_compared_permissions() {
+        let words = |text: &'static str| text.split(|letter: char| !letter.is_ascii_alphanumeric());
+        let rows = include_str!("../../../docs/acls.md").lines().filter_map(|line| line.strip_prefix("| "));
+        let documented: BTreeSet<&str> =
+            rows.filter_map(|row| row.split('|').next()).flat_map(words).collect();
+        let compared: BTreeSet<&str> =
+            words(include_str!("../../../tests/security/matrix_cases.py")).collect();
+        for key in SERVED {
+            assert!(documented.contains(key.name()), "docs/acls.md has no row for {}", key.name());
+            assert!(
+                compared.contains(key.name()),
+                "tests/security/matrix_cases.py has no case for {}",
+                key.name()
+            );
         }
     }
 }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use milena_config::TopicConfig;
 use milena_metadata::{Image, Topic};
 use milena_replica::ActiveBrokers;
+use milena_security::acl::{Access, Operation, ResourceType};
 use milena_types::{ErrorCode, NodeId, PartitionIndex, TopicId, TopicIdPartition};
 
 use crate::partition::Partition;
@@ -65,6 +66,30 @@ impl Snapshot {
     /// The topic with this id, or `UNKNOWN_TOPIC_ID` (KIP-516).
     pub fn topic_of_id(&self, id: TopicId) -> Result<&Topic, ErrorCode> {
         self.image.topic_by_id(id).ok_or(ErrorCode::UnknownTopicId)
+    }
+
+    /// As [`Snapshot::topic_named`], for a client that needs `operation` on the topic. Without the permission, the error
+    /// is the same whether the topic exists or not.
+    pub fn allowed_topic_named(
+        &self,
+        access: &Access,
+        operation: Operation,
+        name: &str,
+    ) -> Result<&Topic, ErrorCode> {
+        access.check(operation, ResourceType::Topic, name)?;
+        self.topic_named(name)
+    }
+
+    /// As [`Snapshot::topic_of_id`], for a client that needs `operation` on the topic. As in Kafka, an id is no secret.
+    pub fn allowed_topic_of_id(
+        &self,
+        access: &Access,
+        operation: Operation,
+        id: TopicId,
+    ) -> Result<&Topic, ErrorCode> {
+        let topic = self.topic_of_id(id)?;
+        access.check(operation, ResourceType::Topic, topic.name.as_str())?;
+        Ok(topic)
     }
 
     /// The partition `index` of `topic`. Fails with `UNKNOWN_TOPIC_OR_PARTITION`, with `NOT_LEADER_OR_FOLLOWER` if this

@@ -1,8 +1,9 @@
 //! What decisions know of the cluster: topics, racks, and the settings of single groups.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::hash::Hasher;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use milena_config::GroupConfig;
@@ -21,6 +22,15 @@ pub struct TopicInfo<'a> {
     pub partitions: i32,
 }
 
+/// What ACLs know of a client.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Client {
+    /// `type:name`.
+    pub principal: Str,
+    /// Its address.
+    pub address: IpAddr,
+}
+
 /// The metadata of the cluster at one moment. A value never changes.
 pub trait Cluster: Debug + Send + Sync {
     /// The offset in the metadata log. Values with the same version are equal.
@@ -35,6 +45,10 @@ pub trait Cluster: Debug + Send + Sync {
     fn racks(&self, topic: TopicId, partition: i32) -> Vec<&str>;
     /// The settings in effect for a group.
     fn group_config(&self, group_id: &str) -> Arc<GroupConfig>;
+    /// A number that changes with the ACLs; `None` without an authorizer.
+    fn acl_fingerprint(&self) -> Option<u128>;
+    /// Whether the ACLs let `client` describe a topic.
+    fn may_describe(&self, client: &Client, topic: &str) -> bool;
 }
 
 /// A cluster that is given as values. By default it has no topics.
@@ -48,6 +62,8 @@ pub struct FixedCluster {
     pub racks: BTreeMap<(TopicId, i32), Vec<String>>,
     /// The settings of every group.
     pub config: GroupConfig,
+    /// The principals and topics that are denied; `None` without an authorizer.
+    pub denied: Option<BTreeSet<(String, String)>>,
 }
 
 impl Cluster for FixedCluster {
@@ -73,6 +89,18 @@ impl Cluster for FixedCluster {
 
     fn group_config(&self, _: &str) -> Arc<GroupConfig> {
         Arc::new(self.config.clone())
+    }
+
+    fn acl_fingerprint(&self) -> Option<u128> {
+        self.denied.as_ref().map(|_| self.version.unsigned_abs().into())
+    }
+
+    fn may_describe(&self, client: &Client, topic: &str) -> bool {
+        !self
+            .denied
+            .iter()
+            .flatten()
+            .any(|(principal, name)| client.principal == principal.as_str() && name == topic)
     }
 }
 

@@ -27,7 +27,7 @@ mod tests;
 mod text;
 mod typed;
 
-pub use cluster::{Cluster, FixedCluster, TopicInfo};
+pub use cluster::{Client, Cluster, FixedCluster, TopicInfo};
 pub use decision::{GroupsOutcome, Token};
 pub use groups::Groups;
 pub use record::{Record, Transaction};

@@ -38,6 +38,8 @@ pub struct Caller {
     pub client_id: Str,
     /// Its address, in Kafka's form: `/10.0.0.1`.
     pub client_host: Str,
+    /// For the heartbeat of a consumer group, if the cluster has an authorizer.
+    pub client: Option<crate::Client>,
 }
 
 /// A request about one group, or about all groups of the partition.

@@ -192,7 +192,7 @@ fn hard_state(groups: &Groups) -> HardState {
 
 fn caller(client_id: &str, version: i16) -> Caller {
     let (client_id, client_host) = (Str::copy_from(client_id), Str::from("/10.0.0.1"));
-    Caller { version, client_id, client_host }
+    Caller { version, client_id, client_host, client: None }
 }
 
 /// The protocols of a consumer that subscribes to `topics`.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_config::{GroupsConfig, ServerConfig, TransactionsConfig};
-use milena_metadata::{Reply, Request};
+use milena_metadata::{Reply, Request, Requester};
 use milena_runtime::{Lane, Runtime, Shared, Signal, select};
 use milena_types::internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use milena_types::{ErrorCode, Instant, TopicName};
@@ -91,14 +91,18 @@ impl AutoTopicCreation {
         }
     }
 
-    /// Begins to create `names` and does not wait for the result.
-    pub(crate) async fn begin(&self, names: &BTreeSet<TopicName>) {
-        self.begin_with(names, |name| self.topic(name)).await;
+    /// Begins to create `names` for a client, or for this broker itself, and does not wait for the result.
+    pub(crate) async fn begin(&self, requester: Option<Requester>, names: &BTreeSet<TopicName>) {
+        self.begin_with(requester, names, |name| self.topic(name)).await;
     }
 
     /// Begins to create `topics` with their own settings. Returns why the controller refused one of them a short time
     /// ago.
-    pub(crate) async fn begin_as_given(&self, topics: &[CreatableTopic]) -> Option<String> {
+    pub(crate) async fn begin_as_given(
+        &self,
+        requester: Requester,
+        topics: &[CreatableTopic],
+    ) -> Option<String> {
         let given: BTreeMap<TopicName, &CreatableTopic> =
             topics.iter().filter_map(|topic| Some((TopicName::new(&topic.name).ok()?, topic))).collect();
         let names: BTreeSet<TopicName> = given.keys().cloned().collect();
@@ -106,13 +110,18 @@ impl AutoTopicCreation {
             topic if topic.replication_factor != CONTROLLERS_DEFAULT => topic,
             topic => CreatableTopic { replication_factor: self.replication_factor, ..topic },
         };
-        self.begin_with(&names, topic).await;
+        self.begin_with(Some(requester), &names, topic).await;
         self.topics
             .with(|topics| names.iter().find_map(|name| Some(topics.refused.get(name)?.reason.clone())))
             .await
     }
 
-    async fn begin_with(&self, names: &BTreeSet<TopicName>, topic: impl Fn(&TopicName) -> CreatableTopic) {
+    async fn begin_with(
+        &self,
+        requester: Option<Requester>,
+        names: &BTreeSet<TopicName>,
+        topic: impl Fn(&TopicName) -> CreatableTopic,
+    ) {
         let until = self.runtime.clock.now().after(WAIT_MAX);
         let names = self.add(names, until).await;
         if names.is_empty() {
@@ -120,7 +129,7 @@ impl AutoTopicCreation {
         }
         let (creation, topics) = (self.clone(), names.iter().map(topic).collect());
         self.runtime.spawn(Lane::Data, "create-topics", async move {
-            creation.create(&names, topics).await;
+            creation.create(requester, &names, topics).await;
             creation.remove(&names).await;
         });
     }
@@ -200,11 +209,18 @@ impl AutoTopicCreation {
     }
 
     /// Returns once this broker shows the topics. Failures are only logged: clients see that the topic is missing.
-    async fn create(&self, names: &BTreeSet<TopicName>, topics: Vec<CreatableTopic>) {
+    async fn create(
+        &self,
+        requester: Option<Requester>,
+        names: &BTreeSet<TopicName>,
+        topics: Vec<CreatableTopic>,
+    ) {
         let request =
             CreateTopicsRequest { topics, timeout_ms: WAIT_MAX.as_millis() as i32, ..Default::default() };
+        // the client's version is that of another API
+        let requester = requester.map(|requester| Requester { version: i16::MAX, ..requester });
         let Ok(Changed { reply: Reply::CreateTopics(response), .. }) =
-            self.controller.change(Request::CreateTopics(request), WAIT_MAX).await
+            self.controller.change(requester, Request::CreateTopics(request), WAIT_MAX).await
         else {
             let names: Vec<&str> = names.iter().map(TopicName::as_str).collect();
             tracing::warn!(

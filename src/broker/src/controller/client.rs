@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_metadata::{CommittedReply, Reply, Request};
+use milena_metadata::{CommittedReply, Reply, Request, Requester};
 use milena_runtime::{BoxFuture, Runtime};
 
 use crate::controller::port::{ControllerPort, NoController};
@@ -40,9 +40,29 @@ impl ControllerClient {
         ControllerClient { port, metadata: metadata.clone(), runtime: runtime.clone() }
     }
 
-    /// Sends `request` and waits up to `timeout` until this broker shows the change.
-    pub(crate) async fn change(&self, request: Request, timeout: Duration) -> Result<Changed, NoController> {
-        let CommittedReply { reply, visible_at } = self.port.send(request).await?;
+    /// Sends what the client of `from` has asked for, and waits up to `timeout` until this broker shows the change. The
+    /// controller authorizes it.
+    pub(crate) async fn change_for(
+        &self,
+        from: &milena_rpc::Request,
+        request: Request,
+        timeout: Duration,
+    ) -> Result<Changed, NoController> {
+        self.change(Some(requester(from)), request, timeout).await
+    }
+
+    /// As [`ControllerClient::change_for`]. Without a `requester`, the request is this broker's own.
+    pub(crate) async fn change(
+        &self,
+        requester: Option<Requester>,
+        request: Request,
+        timeout: Duration,
+    ) -> Result<Changed, NoController> {
+        let sent = match requester {
+            Some(requester) => self.port.send_for(request, requester),
+            None => self.port.send(request),
+        };
+        let CommittedReply { reply, visible_at } = sent.await?;
         let shown = self.metadata.until(|snapshot| snapshot.image.next_offset() >= visible_at);
         let is_shown = self.runtime.timeout(timeout.min(TIMEOUT_MAX), shown).await.is_ok();
         Ok(Changed { reply, is_shown })
@@ -64,6 +84,16 @@ impl ControllerClient {
     /// As [`ControllerPort::until_lost`].
     pub(crate) fn until_lost(&self) -> BoxFuture<'static, ()> {
         self.port.until_lost()
+    }
+}
+
+/// The client that sent `request`.
+pub(crate) fn requester(request: &milena_rpc::Request) -> Requester {
+    Requester {
+        identity: request.connection.identity.clone(),
+        address: request.connection.peer.ip(),
+        client_id: request.client_id.as_deref().unwrap_or_default().to_owned(),
+        version: request.version,
     }
 }
 

@@ -1,7 +1,7 @@
 //! The interface between a broker and the active controller. The broker does not know whether the controller runs in
 //! its own process.
 
-use milena_metadata::{CommittedReply, Request};
+use milena_metadata::{CommittedReply, Request, Requester};
 use milena_rpc::Reply;
 use milena_runtime::BoxFuture;
 
@@ -11,8 +11,15 @@ pub struct NoController;
 
 /// Sends requests to the active controller.
 pub trait ControllerPort: Send + Sync + 'static {
-    /// Sends `request`. The reply comes once everything in it is committed.
+    /// Sends this node's own `request`. The reply comes once everything in it is committed.
     fn send(&self, request: Request) -> BoxFuture<'static, Result<CommittedReply, NoController>>;
+
+    /// As [`ControllerPort::send`], for a client. The controller authorizes the request for `requester`.
+    fn send_for(
+        &self,
+        request: Request,
+        requester: Requester,
+    ) -> BoxFuture<'static, Result<CommittedReply, NoController>>;
 
     /// Forwards a client's request unchanged; the reply is the controller's own.
     fn pass_on(&self, request: milena_rpc::Request) -> BoxFuture<'static, Result<Reply, NoController>>;

@@ -4,9 +4,10 @@ use std::fmt;
 use std::sync::Arc;
 
 use milena_config::GroupConfig;
-use milena_group::{Cluster, Groups, GroupsOutcome, Record, Reply, Request, Token, TopicInfo};
+use milena_group::{Client, Cluster, Groups, GroupsOutcome, Record, Reply, Request, Token, TopicInfo};
 use milena_machine::{Decide, Note, Now};
 use milena_metadata::{ConfigResource, Topic};
+use milena_security::acl::{Authorizer, Operation, ResourceType};
 use milena_types::{Instant, Offset, PartitionIndex, TopicId};
 
 use crate::broker_config::BrokerConfig;
@@ -19,12 +20,14 @@ pub(crate) struct ClusterSource {
     config: Arc<BrokerConfig>,
     /// For groups without settings of their own.
     defaults: Arc<GroupConfig>,
+    authorizer: Option<Authorizer>,
 }
 
 impl ClusterSource {
     pub(crate) fn new(config: &Arc<BrokerConfig>, metadata: &MetadataView) -> ClusterSource {
         let defaults = Arc::new(GroupConfig::new(&config.server.settings, &Default::default()));
-        ClusterSource { metadata: metadata.clone(), config: config.clone(), defaults }
+        let authorizer = Authorizer::from_config(&config.server.security);
+        ClusterSource { metadata: metadata.clone(), config: config.clone(), defaults, authorizer }
     }
 }
 
@@ -117,6 +120,24 @@ impl Cluster for Published {
             own if own.is_empty() => self.source.defaults.clone(),
             own => Arc::new(GroupConfig::new(&self.source.config.server.settings, own)),
         }
+    }
+
+    fn acl_fingerprint(&self) -> Option<u128> {
+        self.source.authorizer.as_ref().map(|_| self.snapshot.image.acls().fingerprint())
+    }
+
+    fn may_describe(&self, client: &Client, topic: &str) -> bool {
+        let Some(authorizer) = &self.source.authorizer else { return true };
+        client.principal.parse().is_ok_and(|principal| {
+            let sender = (&principal, client.address);
+            authorizer.allows(
+                self.snapshot.image.acls(),
+                sender,
+                Operation::Describe,
+                ResourceType::Topic,
+                topic,
+            )
+        })
     }
 }
 

@@ -58,6 +58,11 @@ impl TransactionRequests {
         let request = AddPartitionsToTxnRequest { transactions: vec![transaction], ..Default::default() };
         let response = self.connections.call(node, &request).await.map_err(|error| error.to_string())?;
         let code = ErrorCode::from_wire(response.error_code).unwrap_or(ErrorCode::UnknownServerError);
+        if code == ErrorCode::ClusterAuthorizationFailed {
+            // the client lacks no permission, so it gets another error, as in Kafka
+            tracing::warn!(%node, "a transaction could not be verified: this broker needs ClusterAction on the cluster");
+            return Ok(Err(ErrorCode::InvalidTxnState));
+        }
         if code.is_error() {
             return Ok(Err(code));
         }

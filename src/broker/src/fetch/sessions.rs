@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use milena_probe::{always, buggify, sometimes};
 use milena_runtime::{Runtime, Shared};
+use milena_security::Principal;
 use milena_types::{ErrorCode, Instant};
 use milena_wire::TOPIC_IDS_SINCE;
 use milena_wire::messages::fetch_request::FetchRequest;
@@ -58,6 +59,8 @@ struct Session {
     epoch: i32,
     by_id: bool,
     is_follower: bool,
+    /// The only principal that can use or end it; `None` without an authorizer.
+    owner: Option<Principal>,
     began: Instant,
     used: Instant,
     size: usize,
@@ -79,11 +82,15 @@ impl FetchSessions {
         &self,
         request: &FetchRequest,
         version: i16,
+        owner: Option<&Principal>,
     ) -> Result<(SessionPartitions, SessionUse), ErrorCode> {
         let now = self.runtime.clock.now();
         // a session can be evicted at any time, and its client then sends all partitions again
         let forget = buggify!("fetch sessions: one is forgotten");
         let entered = self.enter(|sessions| {
+            if owner.is_some() && sessions.is_foreign(request.session_id, owner) {
+                return without_session(request, version);
+            }
             if forget {
                 sessions.end(request.session_id);
             }
@@ -102,10 +109,20 @@ impl FetchSessions {
         then: SessionUse,
         partitions: SessionPartitions,
         is_follower: bool,
+        owner: Option<&Principal>,
     ) -> i32 {
         let now = self.runtime.clock.now();
         let random = || self.runtime.entropy.next_u64();
-        self.enter(|sessions| sessions.close(then, partitions, is_follower, now, &random)).await
+        let close = |sessions: &mut Sessions| {
+            let id = sessions.close(then, partitions, is_follower, now, &random);
+            if let Some(owner) = owner
+                && let Some(session) = sessions.kept.get_mut(&id)
+            {
+                session.owner.get_or_insert_with(|| owner.clone());
+            }
+            id
+        };
+        self.enter(close).await
     }
 
     /// Locks the sessions. Every fetch does this, so `act` must be short.
@@ -122,7 +139,25 @@ fn update(partitions: &mut SessionPartitions, request: &FetchRequest, then: Sess
     partitions.update(&request.topics, if continues { &request.forgotten_topics_data } else { &[] });
 }
 
+/// The start of a request whose session does not exist.
+fn without_session(
+    request: &FetchRequest,
+    version: i16,
+) -> Result<(SessionPartitions, SessionUse), ErrorCode> {
+    let then = match request.session_epoch {
+        FINAL => SessionUse::None,
+        INITIAL => SessionUse::Begin { by_id: version >= TOPIC_IDS_SINCE },
+        _ => return Err(ErrorCode::FetchSessionIdNotFound),
+    };
+    Ok((SessionPartitions::default(), then))
+}
+
 impl Sessions {
+    /// Whether session `id` belongs to another principal. Its answers would name that principal's topics.
+    fn is_foreign(&self, id: i32, owner: Option<&Principal>) -> bool {
+        self.kept.get(&id).is_some_and(|session| session.owner.as_ref() != owner)
+    }
+
     /// The partitions in the session of `request`.
     fn take(
         &mut self,
@@ -134,8 +169,7 @@ impl Sessions {
         if epoch == INITIAL || epoch == FINAL {
             // a request that names all partitions ends the previous session
             self.end(id);
-            let then = if epoch == FINAL { SessionUse::None } else { SessionUse::Begin { by_id } };
-            return Ok((SessionPartitions::default(), then));
+            return without_session(request, version);
         }
         let session = self.kept.get_mut(&id).ok_or(ErrorCode::FetchSessionIdNotFound)?;
         if session.epoch != epoch {
@@ -168,6 +202,7 @@ impl Sessions {
                     epoch: 1,
                     by_id,
                     is_follower,
+                    owner: None,
                     began: now,
                     used: now,
                     size: partitions.len(),

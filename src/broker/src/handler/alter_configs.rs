@@ -30,7 +30,12 @@ async fn forward(broker: &Broker, request: &Request, wanted: ControllerRequest) 
     let unreachable = ApiError::new(ErrorCode::NotController, "No active controller could be reached.");
     let otherwise = wanted.error_reply(&unreachable);
     // the requests have no timeout, and their responses no error for a change that this broker does not show yet
-    match broker.controller.change(wanted, TIMEOUT_MAX).await.map_or(otherwise, |changed| changed.reply) {
+    match broker
+        .controller
+        .change_for(request, wanted, TIMEOUT_MAX)
+        .await
+        .map_or(otherwise, |changed| changed.reply)
+    {
         ControllerReply::ReplaceConfigs(response) => Reply::of(request, &response).ready(),
         ControllerReply::AlterConfigs(response) => Reply::of(request, &response).ready(),
         _ => Reply::Close { reason: "the controller sent an unexpected reply".to_owned() }.ready(),

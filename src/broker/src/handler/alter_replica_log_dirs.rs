@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation};
 use milena_types::{DirectoryId, ErrorCode, PartitionIndex, TopicIdPartition};
 use milena_wire::messages::alter_replica_log_dirs_request::AlterReplicaLogDirsRequest;
 use milena_wire::messages::alter_replica_log_dirs_response::{
@@ -16,15 +17,16 @@ use crate::broker::Broker;
 use crate::snapshot::{Hosted, Snapshot};
 
 /// Answers.
-pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
     let asked: AlterReplicaLogDirsRequest = match request.decode() {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
     let snapshot = broker.snapshot().await;
+    let allowed = access.check_cluster(Operation::Alter);
     let (mut results, mut seen) = (Vec::new(), BTreeSet::new());
     for dir in &asked.dirs {
-        let to = directory(broker, &dir.path);
+        let to = allowed.and_then(|()| directory(broker, &dir.path));
         for topic in &dir.topics {
             let mut partitions = Vec::new();
             for index in &topic.partitions {

@@ -26,7 +26,7 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
     let wanted = ControllerRequest::CreatePartitions(asked);
     let unreachable = ApiError::new(ErrorCode::NotController, "No active controller could be reached.");
     let otherwise = wanted.error_reply(&unreachable);
-    let (answer, is_shown) = match broker.controller.change(wanted, timeout).await {
+    let (answer, is_shown) = match broker.controller.change_for(&request, wanted, timeout).await {
         Ok(Changed { reply, is_shown }) => (reply, is_shown),
         Err(_) => (otherwise, true),
     };

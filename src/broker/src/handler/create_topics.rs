@@ -19,15 +19,15 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
-    let response = create(broker, asked).await;
+    let response = create(broker, &request, asked).await;
     Reply::of(&request, &response).ready()
 }
 
-async fn create(broker: &Broker, request: CreateTopicsRequest) -> CreateTopicsResponse {
+async fn create(broker: &Broker, from: &Request, request: CreateTopicsRequest) -> CreateTopicsResponse {
     let validate_only = request.validate_only;
     let timeout = timeout(request.timeout_ms);
     let names: Vec<Str> = request.topics.iter().map(|topic| topic.name.clone()).collect();
-    match broker.controller.change(ControllerRequest::CreateTopics(request), timeout).await {
+    match broker.controller.change_for(from, ControllerRequest::CreateTopics(request), timeout).await {
         Ok(Changed { reply: ControllerReply::CreateTopics(mut response), is_shown }) => {
             if !validate_only && !is_shown {
                 mark_late(broker, &mut response).await;

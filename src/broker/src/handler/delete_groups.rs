@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use milena_group::{Reply as GroupReply, Request as GroupRequest};
 use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation};
 use milena_wire::messages::delete_groups_request::DeleteGroupsRequest;
 use milena_wire::messages::delete_groups_response::{DeletableGroupResult, DeleteGroupsResponse};
 
@@ -13,7 +14,7 @@ use super::undecodable;
 use crate::broker::Broker;
 
 /// Deletes, and answers.
-pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
     let asked: DeleteGroupsRequest = match request.decode() {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
@@ -22,7 +23,9 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
     let mut seen = BTreeSet::new();
     let mut answers = Vec::new();
     for group_id in asked.groups_names.iter().filter(|group_id| seen.insert(group_id.as_bytes().clone())) {
-        let answer = ask(broker, group_id, GroupRequest::DeleteGroup(group_id.clone())).await;
+        let answer =
+            ask(broker, (access, Operation::Delete), group_id, GroupRequest::DeleteGroup(group_id.clone()))
+                .await;
         answers.push((group_id.detached(), answer));
     }
     Box::pin(async move {

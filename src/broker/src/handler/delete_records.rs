@@ -7,6 +7,7 @@ use std::time::Duration;
 use milena_metadata::Topic;
 use milena_probe::sometimes;
 use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation};
 use milena_types::internal_topics::is_internal;
 use milena_types::{ErrorCode, Instant, Offset, PartitionIndex};
 use milena_wire::messages::delete_records_request::DeleteRecordsRequest;
@@ -24,7 +25,7 @@ use crate::snapshot::Snapshot;
 const NO_WATERMARK: i64 = -1;
 
 /// Deletes and answers.
-pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
     let asked: DeleteRecordsRequest = match request.decode() {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
@@ -35,7 +36,7 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
     let (mut response, mut pending) = (DeleteRecordsResponse::default(), Vec::new());
     for topic in &asked.topics {
         let mut answers = DeleteRecordsTopicResult { name: topic.name.detached(), ..Default::default() };
-        let of = snapshot.topic_named(&topic.name);
+        let of = snapshot.allowed_topic_named(access, Operation::Delete, &topic.name);
         for partition in &topic.partitions {
             let (index, to) = (partition.partition_index, Offset(partition.offset));
             let place = (response.topics.len(), answers.partitions.len());

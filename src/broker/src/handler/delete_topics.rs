@@ -19,16 +19,17 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
         Err(error) => return undecodable(&error),
     };
     let (timeout, unanswered) = (timeout(asked.timeout_ms), no_controller(&asked));
-    let response = match broker.controller.change(ControllerRequest::DeleteTopics(asked), timeout).await {
-        Ok(Changed { reply: ControllerReply::DeleteTopics(mut response), is_shown }) => {
-            adapt_errors(request.version, &mut response);
-            if !is_shown {
-                mark_late(broker, &mut response).await;
+    let response =
+        match broker.controller.change_for(&request, ControllerRequest::DeleteTopics(asked), timeout).await {
+            Ok(Changed { reply: ControllerReply::DeleteTopics(mut response), is_shown }) => {
+                adapt_errors(request.version, &mut response);
+                if !is_shown {
+                    mark_late(broker, &mut response).await;
+                }
+                response
             }
-            response
-        }
-        _ => unanswered,
-    };
+            _ => unanswered,
+        };
     Reply::of(&request, &response).ready()
 }
 

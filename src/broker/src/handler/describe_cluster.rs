@@ -4,12 +4,13 @@
 use std::sync::Arc;
 
 use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::Access;
 use milena_types::{ErrorCode, NodeId};
 use milena_wire::Str;
 use milena_wire::messages::describe_cluster_request::DescribeClusterRequest;
 use milena_wire::messages::describe_cluster_response::{DescribeClusterBroker, DescribeClusterResponse};
 
-use super::metadata::CLUSTER_OPERATIONS;
+use super::metadata::cluster_operations;
 use super::undecodable;
 use crate::broker::Broker;
 
@@ -19,7 +20,7 @@ const BROKERS: i8 = 1;
 const FENCED_SINCE: i16 = 2;
 
 /// Answers.
-pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
     let asked: DescribeClusterRequest = match request.decode() {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
@@ -59,7 +60,7 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
         cluster_id: Str::copy_from(&broker.config.cluster_id),
         controller_id,
         brokers,
-        cluster_authorized_operations: if operations { CLUSTER_OPERATIONS } else { i32::MIN },
+        cluster_authorized_operations: cluster_operations(access, operations),
         ..Default::default()
     };
     Reply::of(&request, &response).ready()

@@ -5,16 +5,17 @@ use std::sync::Arc;
 
 use milena_group::{Reply as GroupReply, Request as GroupRequest};
 use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation, ResourceType};
 use milena_types::ErrorCode;
 use milena_wire::messages::describe_groups_request::DescribeGroupsRequest;
 use milena_wire::messages::describe_groups_response::{DescribeGroupsResponse, DescribedGroup};
 
-use super::groups::{GROUP_OPERATIONS, ask, refusal};
+use super::groups::{ask, refusal};
 use super::undecodable;
 use crate::broker::Broker;
 
 /// Answers. Each group is described once, so that a small request cannot cause a large response.
-pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
     let asked: DescribeGroupsRequest = match request.decode() {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
@@ -24,9 +25,13 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
     let mut answers = Vec::new();
     for group_id in asked.groups.iter().filter(|group_id| seen.insert(group_id.as_bytes().clone())) {
         let describe = GroupRequest::DescribeGroup { version: request.version, group_id: group_id.clone() };
-        answers.push((group_id.detached(), ask(broker, group_id, describe).await));
+        answers.push((
+            group_id.detached(),
+            ask(broker, (access, Operation::Describe), group_id, describe).await,
+        ));
     }
     let with_operations = asked.include_authorized_operations;
+    let access = access.clone();
     Box::pin(async move {
         let mut groups = Vec::new();
         for (group_id, answer) in answers {
@@ -35,7 +40,8 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
                 other => DescribedGroup { group_id, error_code: refusal(other), ..Default::default() },
             };
             if with_operations && group.error_code == ErrorCode::None.code() {
-                group.authorized_operations = GROUP_OPERATIONS;
+                group.authorized_operations =
+                    access.authorized_operations(ResourceType::Group, &group.group_id);
             }
             groups.push(group);
         }

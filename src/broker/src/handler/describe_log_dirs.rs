@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_runtime::Space;
+use milena_security::acl::{Access, Operation};
 use milena_types::{ErrorCode, PartitionIndex, TopicIdPartition, TopicName};
 use milena_wire::Str;
 use milena_wire::messages::describe_log_dirs_request::{DescribableLogDirTopic, DescribeLogDirsRequest};
@@ -20,11 +21,18 @@ use crate::partition::Partition;
 use crate::snapshot::{Hosted, Snapshot};
 
 /// Answers.
-pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
     let asked: DescribeLogDirsRequest = match request.decode() {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
+    if let Err(code) = access.check_cluster(Operation::Describe) {
+        return Reply::of(
+            &request,
+            &DescribeLogDirsResponse { error_code: code.code(), ..Default::default() },
+        )
+        .ready();
+    }
     let asked = Asked::of(&asked);
     let snapshot = broker.snapshot().await;
     let mut results: Vec<DescribeLogDirsResult> = broker

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use milena_metadata::{Image, Partition, Topic};
 use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation, ResourceType};
 use milena_types::internal_topics::is_internal;
 use milena_types::{ErrorCode, PartitionIndex, TopicName};
 use milena_wire::Str;
@@ -15,20 +16,27 @@ use milena_wire::messages::describe_topic_partitions_response::{
     DescribeTopicPartitionsResponseTopic,
 };
 
-use super::metadata::{TOPIC_OPERATIONS, ids, leader, offline_replicas};
+use super::metadata::{NOT_REQUESTED, ids, leader, offline_replicas};
 use super::undecodable;
 use crate::broker::Broker;
 
 /// Answers.
-pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
     let asked: DescribeTopicPartitionsRequest = match request.decode() {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
     let most = broker.config.server.max_partitions_described;
     let snapshot = broker.snapshot().await;
-    let page = page(&snapshot.image, &asked, &request.connection.listener, most);
-    Reply::of(&request, &page.unwrap_or_else(|code| reject(&asked, code))).ready()
+    let page = page(&snapshot.image, access, &asked, &request.connection.listener, most);
+    let mut response = page.unwrap_or_else(|code| reject(&asked, code));
+    for topic in &mut response.topics {
+        if topic.error_code != ErrorCode::TopicAuthorizationFailed.code() {
+            let name = topic.name.as_deref().unwrap_or_default();
+            topic.topic_authorized_operations = access.authorized_operations(ResourceType::Topic, name);
+        }
+    }
+    Reply::of(&request, &response).ready()
 }
 
 /// The response has no error code of its own, so each topic gets it, as in Kafka.
@@ -42,8 +50,8 @@ fn error_for(name: &str, code: ErrorCode) -> DescribeTopicPartitionsResponseTopi
     DescribeTopicPartitionsResponseTopic {
         error_code: code.code(),
         name: Some(Str::copy_from(name)),
-        is_internal: is_internal(name),
-        topic_authorized_operations: TOPIC_OPERATIONS,
+        is_internal: code != ErrorCode::TopicAuthorizationFailed && is_internal(name),
+        topic_authorized_operations: NOT_REQUESTED,
         ..Default::default()
     }
 }
@@ -51,19 +59,28 @@ fn error_for(name: &str, code: ErrorCode) -> DescribeTopicPartitionsResponseTopi
 /// The page from the cursor on, with at most `most` partitions.
 fn page(
     image: &Image,
+    access: &Access,
     asked: &DescribeTopicPartitionsRequest,
     listener: &str,
     most: usize,
 ) -> Result<DescribeTopicPartitionsResponse, ErrorCode> {
     let (first, begin) =
         asked.cursor.as_ref().map_or(("", 0), |cursor| (cursor.topic_name.as_str(), cursor.partition_index));
-    let names = names(image, asked, first);
+    let mut names = names(image, asked, first);
     let is_without_its_first = !asked.topics.is_empty() && asked.cursor.is_some() && !names.contains(first);
     if begin < 0 || is_without_its_first {
         return Err(ErrorCode::InvalidRequest);
     }
     let mut room = usize::try_from(asked.response_partition_limit).unwrap_or(0).min(most).max(1);
     let mut answer = DescribeTopicPartitionsResponse::default();
+    // denied topics take no room, so they can never be in a cursor
+    names.retain(|name| match asked.topics.is_empty() {
+        true => access.allows(Operation::Describe, ResourceType::Topic, name),
+        false => {
+            let allowed = access.check(Operation::Describe, ResourceType::Topic, name);
+            allowed.inspect_err(|code| answer.topics.push(error_for(name, *code))).is_ok()
+        }
+    });
     for name in names {
         if room == 0 {
             answer.next_cursor = Some(cursor(name, PartitionIndex(0)));
@@ -111,7 +128,6 @@ fn of(
         topic_id: topic.id,
         is_internal: is_internal(topic.name.as_str()),
         partitions,
-        topic_authorized_operations: TOPIC_OPERATIONS,
         ..Default::default()
     }
 }

@@ -3,10 +3,12 @@
 //! coordinators yet, and get the retriable error COORDINATOR_NOT_AVAILABLE.
 
 use std::collections::BTreeSet;
+use std::slice;
 use std::sync::Arc;
 
 use milena_metadata::Image;
 use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation, ResourceType};
 use milena_types::internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use milena_types::{ErrorCode, NodeId, TopicName, Uuid};
 use milena_wire::Str;
@@ -39,6 +41,7 @@ struct View<'a> {
     image: &'a Image,
     /// The listener that the client uses.
     listener: &'a str,
+    access: &'a Access,
     /// Why the topic of the coordinators does not exist.
     missing: &'a str,
     key_type: i8,
@@ -46,7 +49,7 @@ struct View<'a> {
 }
 
 /// Answers.
-pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
     let asked: FindCoordinatorRequest = match request.decode() {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
@@ -57,16 +60,25 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
             format!("a FindCoordinator request names {named} keys, and {KEYS_MAX} is the most it may");
         return Reply::Close { reason }.ready();
     }
-    let broker = broker.clone();
+    let (broker, access) = (broker.clone(), access.clone());
     Box::pin(async move {
-        let missing = match topic_of(asked.key_type) {
-            Some(topic) => create_topic(&broker, topic).await,
-            None => String::new(),
+        let keys = if request.version >= BATCHED_SINCE {
+            &asked.coordinator_keys[..]
+        } else {
+            slice::from_ref(&asked.key)
         };
+        let is_allowed = |key: &Str| access.allows(Operation::Describe, resource_of(asked.key_type), key);
+        // a client without any permission creates nothing
+        let missing =
+            match topic_of(asked.key_type).filter(|_| access.is_open() || keys.iter().any(is_allowed)) {
+                Some(topic) => create_topic(&broker, topic).await,
+                None => String::new(),
+            };
         let snapshot = broker.snapshot().await;
         let view = View {
             image: &snapshot.image,
             listener: &request.connection.listener,
+            access: &access,
             missing: &missing,
             key_type: asked.key_type,
             version: request.version,
@@ -84,6 +96,11 @@ fn topic_of(key_type: i8) -> Option<&'static str> {
     }
 }
 
+/// The resource that a key of a group or a transaction names.
+fn resource_of(key_type: i8) -> ResourceType {
+    if key_type == GROUP { ResourceType::Group } else { ResourceType::TransactionalId }
+}
+
 /// Creates the `topic` of coordinators if it does not exist, and waits for it. Returns why it was not created.
 async fn create_topic(broker: &Broker, topic: &str) -> String {
     if broker.snapshot().await.image.topic(topic).is_some() {
@@ -91,7 +108,7 @@ async fn create_topic(broker: &Broker, topic: &str) -> String {
     }
     let name = TopicName::new(topic).expect("it is a valid name");
     let names = BTreeSet::from([name.clone()]);
-    broker.auto_topic_creation.begin(&names).await;
+    broker.auto_topic_creation.begin(None, &names).await;
     broker.auto_topic_creation.until_ended(&names).await;
     let refusal = broker.auto_topic_creation.refusal(&name).await;
     refusal.unwrap_or_else(|| format!("topic {topic} does not exist yet"))
@@ -126,6 +143,12 @@ impl View<'_> {
     }
 
     fn node(&self, key: &str) -> Result<(NodeId, Str, i32), (ErrorCode, &str)> {
+        let allowed = match self.key_type {
+            GROUP | TRANSACTION => self.access.check(Operation::Describe, resource_of(self.key_type), key),
+            SHARE if self.version >= SHARE_SINCE => self.access.check_cluster(Operation::ClusterAction),
+            _ => Ok(()),
+        };
+        allowed.map_err(|code| (code, denial_message(code)))?;
         if !is_valid(self.key_type, key, self.version) {
             return Err((ErrorCode::InvalidRequest, INVALID));
         }
@@ -137,6 +160,14 @@ impl View<'_> {
         let endpoint = self.image.broker(leader).and_then(|broker| broker.endpoint(self.listener));
         let endpoint = endpoint.ok_or(unavailable(NO_LEADER))?;
         Ok((leader, Str::copy_from(&endpoint.host), endpoint.port.into()))
+    }
+}
+
+fn denial_message(code: ErrorCode) -> &'static str {
+    match code {
+        ErrorCode::GroupAuthorizationFailed => "Group authorization failed.",
+        ErrorCode::TransactionalIdAuthorizationFailed => "Transactional Id authorization failed.",
+        _ => "Cluster authorization failed.",
     }
 }
 
@@ -170,7 +201,14 @@ mod tests {
             ..Default::default()
         };
         let image = Image::new();
-        let view = View { image: &image, listener: "PLAINTEXT", missing: "", key_type, version };
+        let view = View {
+            image: &image,
+            access: &Access::OPEN,
+            listener: "PLAINTEXT",
+            missing: "",
+            key_type,
+            version,
+        };
         let answer = view.answer(&asked);
         answer.coordinators.first().map_or(answer.error_code, |one| one.error_code)
     }

@@ -1,16 +1,15 @@
 //! What the handlers of group requests share.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use milena_group::{Caller, Request};
+use milena_security::acl::{Access, Operation, ResourceType, host_text};
 use milena_types::ErrorCode;
 use milena_wire::Str;
 
 use crate::broker::Broker;
 use crate::coordinators::GroupAnswer;
-
-/// All operations on a group, as bits with the numbers of Kafka's AclOperation. Without an authorizer all are allowed.
-pub(super) const GROUP_OPERATIONS: i32 = 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11;
 
 /// Whether `group.coordinator.rebalance.protocols` lists `protocol`, and the cluster has enabled its `feature`.
 pub(super) async fn is_enabled(broker: &Broker, protocol: &str, feature: &str) -> bool {
@@ -24,17 +23,36 @@ pub(super) fn caller(request: &milena_rpc::Request) -> Caller {
         version: request.version,
         client_id: request.client_id.clone().unwrap_or_default(),
         client_host: client_host(request.connection.peer.ip()),
+        client: None,
     }
 }
 
-/// Sends a request about `group` to its coordinator. When this returns, the request is sent.
+/// Sends a request about `group` to its coordinator, if the client may do `operation` to that group. When this returns,
+/// the request is sent.
 pub(super) async fn ask(
     broker: &Broker,
+    (access, operation): (&Access, Operation),
     group: &str,
     request: Request,
 ) -> impl Future<Output = GroupAnswer> + Send + use<> {
     let snapshot = broker.snapshot().await;
-    broker.coordinators.groups.ask(&snapshot, group, request).await
+    let sent = match access.check(operation, ResourceType::Group, group) {
+        Ok(()) => Ok(broker.coordinators.groups.ask(&snapshot, group, request).await),
+        Err(code) => Err(code),
+    };
+    async move { sent?.await }
+}
+
+/// Whether the client may describe all of `topics`.
+pub(super) fn check_topics<'a>(
+    access: &Access,
+    topics: impl Iterator<Item = &'a Str>,
+) -> Result<(), ErrorCode> {
+    if access.is_open() {
+        return Ok(());
+    }
+    let mut names = topics.collect::<BTreeSet<_>>().into_iter();
+    names.try_for_each(|name| access.check(Operation::Describe, ResourceType::Topic, name))
 }
 
 /// The error code of an answer that is not the expected reply.
@@ -44,13 +62,7 @@ pub(super) fn refusal(answer: GroupAnswer) -> i16 {
 
 /// The client's address as Java prints it: `/10.0.0.1`.
 fn client_host(address: IpAddr) -> Str {
-    Str::from(match address.to_canonical() {
-        IpAddr::V4(address) => format!("/{address}"),
-        IpAddr::V6(address) => {
-            let parts = address.segments().map(|part| format!("{part:x}"));
-            format!("/{}", parts.join(":"))
-        }
-    })
+    Str::from(format!("/{}", host_text(address)))
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use milena_group::{Reply as GroupReply, Request as GroupRequest};
 use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation};
 use milena_types::ErrorCode;
 use milena_wire::messages::heartbeat_request::HeartbeatRequest;
 use milena_wire::messages::heartbeat_response::HeartbeatResponse;
@@ -13,13 +14,13 @@ use super::undecodable;
 use crate::broker::Broker;
 
 /// Answers.
-pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
     let asked: HeartbeatRequest = match request.decode() {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
     let (ticket, group) = (request.ticket(), asked.group_id.clone());
-    let answer = ask(broker, &group, GroupRequest::Heartbeat(asked)).await;
+    let answer = ask(broker, (access, Operation::Read), &group, GroupRequest::Heartbeat(asked)).await;
     Box::pin(async move {
         let response = match answer.await {
             Ok(GroupReply::Heartbeat(response)) => response,

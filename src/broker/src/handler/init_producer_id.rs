@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation, ResourceType};
 use milena_transaction::{Reply as TransactionReply, Request as TransactionRequest};
 use milena_types::{ErrorCode, ProducerEpoch, ProducerId};
 use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
@@ -13,11 +14,14 @@ use super::undecodable;
 use crate::broker::Broker;
 
 /// Answers.
-pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
     let asked: InitProducerIdRequest = match request.decode() {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
+    if let Err(code) = check(access, &asked) {
+        return Reply::of(&request, &refused(code)).ready();
+    }
     // a producer without a transactional id that wants to keep its id gets a new one: the used epochs of the old id are
     // not known (KIP-360)
     let id = match broker.producer_ids.next().await {
@@ -31,7 +35,7 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
     };
     let (ticket, version) = (request.ticket(), request.version);
     let init = TransactionRequest::InitProducerId { version, request: asked, new_producer_id: id };
-    let answer = ask(broker, &transactional_id, init).await;
+    let answer = ask(broker, (access, Operation::Write), &transactional_id, init).await;
     Box::pin(async move {
         let response = match answer.await {
             Ok(TransactionReply::InitProducerId(response)) => response,
@@ -39,6 +43,21 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
         };
         Reply::of(ticket, &response)
     })
+}
+
+/// Checked before a producer id is used up. An idempotent producer needs no more than a topic to write to (KIP-679).
+fn check(access: &Access, asked: &InitProducerIdRequest) -> Result<(), ErrorCode> {
+    let Some(id) = &asked.transactional_id else {
+        return match access.allows_any(Operation::Write, ResourceType::Topic) {
+            true => Ok(()),
+            false => access.check_cluster(Operation::IdempotentWrite),
+        };
+    };
+    access.check(Operation::Write, ResourceType::TransactionalId, id)?;
+    match asked.enable2_pc {
+        true => access.check(Operation::TwoPhaseCommit, ResourceType::TransactionalId, id),
+        false => Ok(()),
+    }
 }
 
 fn refused(code: ErrorCode) -> InitProducerIdResponse {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use milena_group::{Reply as GroupReply, Request as GroupRequest};
 use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation};
 use milena_wire::messages::leave_group_request::LeaveGroupRequest;
 use milena_wire::messages::leave_group_response::LeaveGroupResponse;
 
@@ -12,14 +13,14 @@ use super::undecodable;
 use crate::broker::Broker;
 
 /// Answers.
-pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
     let asked: LeaveGroupRequest = match request.decode() {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
     let (ticket, group) = (request.ticket(), asked.group_id.clone());
     let leave = GroupRequest::LeaveGroup { version: request.version, request: asked };
-    let answer = ask(broker, &group, leave).await;
+    let answer = ask(broker, (access, Operation::Read), &group, leave).await;
     Box::pin(async move {
         let response = match answer.await {
             Ok(GroupReply::LeaveGroup(response)) => response,

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use milena_group::{Reply as GroupReply, Request as GroupRequest};
 use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation, ResourceType};
 use milena_types::ErrorCode;
 use milena_wire::messages::list_groups_request::ListGroupsRequest;
 use milena_wire::messages::list_groups_response::ListGroupsResponse;
@@ -13,7 +14,7 @@ use super::undecodable;
 use crate::broker::Broker;
 
 /// Answers. One partition that is not loaded yet is an error, because its groups would be missing.
-pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
     let asked: ListGroupsRequest = match request.decode() {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
@@ -22,6 +23,7 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
     let all = broker.coordinators.groups.all().await;
     let answers: Vec<_> =
         all.iter().map(|coordinator| coordinator.call(GroupRequest::ListGroups(asked.clone()))).collect();
+    let access = access.clone();
     Box::pin(async move {
         let mut response = ListGroupsResponse::default();
         for answer in answers {
@@ -34,6 +36,11 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
                     break;
                 }
             }
+        }
+        if !access.allows_cluster(Operation::Describe) {
+            response
+                .groups
+                .retain(|group| access.allows(Operation::Describe, ResourceType::Group, &group.group_id));
         }
         Reply::of(ticket, &response)
     })

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation};
 use milena_types::{ErrorCode, Isolation, LeaderEpoch, Offset, Timestamp};
 use milena_wire::messages::list_offsets_request::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
@@ -38,7 +39,7 @@ const NOTHING: Found =
     Found { timestamp: Timestamp::NONE, offset: Offset(-1), leader_epoch: LeaderEpoch::UNKNOWN };
 
 /// Answers.
-pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
     let asked: ListOffsetsRequest = match request.decode() {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
@@ -51,7 +52,7 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
     let mut rejected = BTreeSet::new();
     for (topic, rank) in asked.topics.iter().zip(ranks) {
         let mut answers = ListOffsetsTopicResponse { name: topic.name.clone(), ..Default::default() };
-        let of = snapshot.topic_named(&topic.name);
+        let of = snapshot.allowed_topic_named(access, Operation::Describe, &topic.name);
         for partition in &topic.partitions {
             let index = partition.partition_index;
             let is_twice = twice.contains(&(rank, index));
@@ -59,6 +60,7 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
                 continue;
             }
             let found = match of.and_then(|of| snapshot.partition_of(of, index)) {
+                Err(code @ ErrorCode::TopicAuthorizationFailed) => Err(code),
                 _ if is_twice => Err(ErrorCode::InvalidRequest),
                 Ok((at, _)) if asked.replica_id >= 0 && partition.timestamp == LATEST => {
                     log_end(&at, LeaderEpoch(partition.current_leader_epoch)).await

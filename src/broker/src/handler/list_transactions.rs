@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation, ResourceType};
 use milena_transaction::{Reply as TransactionReply, Request as TransactionRequest};
 use milena_types::ErrorCode;
 use milena_wire::messages::list_transactions_request::ListTransactionsRequest;
@@ -13,7 +14,7 @@ use super::undecodable;
 use crate::broker::Broker;
 
 /// Answers. One partition that is not loaded yet is an error, because its transactions would be missing.
-pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
     let asked: ListTransactionsRequest = match request.decode() {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
@@ -22,6 +23,7 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
     let all = broker.coordinators.transactions.all().await;
     let list = || TransactionRequest::ListTransactions(asked.clone());
     let answers: Vec<_> = all.iter().map(|coordinator| coordinator.call(list())).collect();
+    let access = access.clone();
     Box::pin(async move {
         let mut response = ListTransactionsResponse::default();
         for answer in answers {
@@ -43,6 +45,8 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
                 }
             }
         }
+        let is_visible = |id: &str| access.allows(Operation::Describe, ResourceType::TransactionalId, id);
+        response.transaction_states.retain(|state| is_visible(&state.transactional_id));
         Reply::of(ticket, &response)
     })
 }

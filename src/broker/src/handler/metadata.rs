@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use milena_metadata::{Image, Partition, Topic};
 use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, CLUSTER_NAME, Operation, ResourceType};
 use milena_types::internal_topics::is_internal;
 use milena_types::{ErrorCode, NodeId, TopicName};
 use milena_wire::Str;
@@ -15,31 +16,30 @@ use milena_wire::messages::metadata_response::{
     MetadataResponse, MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
 
-use super::undecodable;
+use super::{check_creation, undecodable};
 use crate::broker::Broker;
+use crate::controller::client::requester;
 
-/// All operations on a topic, as bits with the numbers of Kafka's AclOperation. Without an authorizer all are allowed.
-pub(super) const TOPIC_OPERATIONS: i32 =
-    1 << 3 | 1 << 4 | 1 << 5 | 1 << 6 | 1 << 7 | 1 << 8 | 1 << 10 | 1 << 11;
-/// All operations on the cluster.
-pub(super) const CLUSTER_OPERATIONS: i32 = 1 << 5 | 1 << 7 | 1 << 8 | 1 << 9 | 1 << 10 | 1 << 11 | 1 << 12;
 /// The first version with an error of its own for leaders without the listener of the client.
 const LISTENERS_SINCE: i16 = 6;
 /// The operations if the client did not ask for them.
-const NOT_REQUESTED: i32 = i32::MIN;
+pub(super) const NOT_REQUESTED: i32 = i32::MIN;
 
 /// The metadata for one request.
 struct View<'a> {
     image: &'a Image,
     /// The listener that the client uses.
     listener: &'a str,
-    /// The operations on topics for the response.
-    operations: i32,
+    access: &'a Access,
+    /// Whether the client asks which operations on topics it may do.
+    with_operations: bool,
+    /// Whether missing topics are created, for which the client needs a permission.
+    creates: bool,
     version: i16,
 }
 
 /// Answers.
-pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
     let asked: MetadataRequest = match request.decode() {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
@@ -47,21 +47,26 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
     if uses_unsupported_ids(&asked, request.version) {
         return Reply::of(&request, &reject_all(&asked)).ready();
     }
-    if asked.allow_auto_topic_creation && broker.config.server.auto_create_topics {
-        let missing = missing_topics(&broker.snapshot().await.image, &asked);
-        broker.auto_topic_creation.begin(&missing).await;
+    let creates = asked.allow_auto_topic_creation && broker.config.server.auto_create_topics;
+    if creates {
+        let missing = missing_topics(&broker.snapshot().await.image, access, &asked);
+        let requester = (!missing.is_empty()).then(|| requester(&request));
+        broker.auto_topic_creation.begin(requester, &missing).await;
         if names_only(&asked, &missing) {
             broker.auto_topic_creation.until_ended(&missing).await;
         }
     }
     let snapshot = broker.snapshot().await;
     let listener = &request.connection.listener;
-    let mut response =
-        cluster(broker, &snapshot.image, listener, asked.include_cluster_authorized_operations);
-    let operations = if asked.include_topic_authorized_operations { TOPIC_OPERATIONS } else { NOT_REQUESTED };
-    let view = View { image: &snapshot.image, listener, operations, version: request.version };
+    let operations = cluster_operations(access, asked.include_cluster_authorized_operations);
+    let mut response = cluster(broker, &snapshot.image, listener, operations);
+    let with_operations = asked.include_topic_authorized_operations;
+    let view =
+        View { image: &snapshot.image, listener, access, with_operations, creates, version: request.version };
+    let is_visible =
+        |topic: &&Topic| access.allows(Operation::Describe, ResourceType::Topic, topic.name.as_str());
     response.topics = match names_all(&asked, request.version) {
-        true => view.image.topics().map(|topic| view.describe(topic)).collect(),
+        true => view.image.topics().filter(is_visible).map(|topic| view.describe(topic)).collect(),
         false => once_each(asked.topics.iter().flatten()).map(|topic| view.answer(topic)).collect(),
     };
     Reply::of(&request, &response).ready()
@@ -105,12 +110,16 @@ fn names_all(asked: &MetadataRequest, version: i16) -> bool {
     }
 }
 
-fn missing_topics(image: &Image, asked: &MetadataRequest) -> BTreeSet<TopicName> {
+/// The requested topics that do not exist, and that the client may see and create.
+fn missing_topics(image: &Image, access: &Access, asked: &MetadataRequest) -> BTreeSet<TopicName> {
+    let allows = |operation, name: &TopicName| access.allows(operation, ResourceType::Topic, name.as_str());
     let names = asked.topics.iter().flatten().filter(|topic| topic.topic_id.is_zero());
     names
         .filter_map(|topic| TopicName::new(topic.name.as_deref()?).ok())
         // coordinators create the internal topics, with special settings
         .filter(|name| image.topic(name.as_str()).is_none() && !is_internal(name.as_str()))
+        .filter(|name| allows(Operation::Describe, name))
+        .filter(|name| access.allows_cluster(Operation::Create) || allows(Operation::Create, name))
         .collect()
 }
 
@@ -122,7 +131,16 @@ fn names_only(asked: &MetadataRequest, missing: &BTreeSet<TopicName>) -> bool {
     !missing.is_empty() && asked.topics.iter().flatten().all(is_missing)
 }
 
-fn cluster(broker: &Broker, image: &Image, listener: &str, with_operations: bool) -> MetadataResponse {
+/// The field with the client's operations on the cluster: none, unless it may describe the cluster.
+pub(super) fn cluster_operations(access: &Access, is_requested: bool) -> i32 {
+    if !is_requested {
+        return NOT_REQUESTED;
+    }
+    let operations = |()| access.authorized_operations(ResourceType::Cluster, CLUSTER_NAME);
+    access.check_cluster(Operation::Describe).map_or(0, operations)
+}
+
+fn cluster(broker: &Broker, image: &Image, listener: &str, operations: i32) -> MetadataResponse {
     let brokers = image.brokers().filter(|one| !one.fenced).filter_map(|one| {
         let endpoint = one.endpoint(listener)?;
         Some(MetadataResponseBroker {
@@ -139,7 +157,7 @@ fn cluster(broker: &Broker, image: &Image, listener: &str, with_operations: bool
         controller_id: brokers.first().map_or(NodeId::NONE.get(), |one| one.node_id),
         brokers,
         cluster_id: Some(Str::from(broker.config.cluster_id.clone())),
-        cluster_authorized_operations: if with_operations { CLUSTER_OPERATIONS } else { NOT_REQUESTED },
+        cluster_authorized_operations: operations,
         ..Default::default()
     }
 }
@@ -154,18 +172,40 @@ impl View<'_> {
             topic_authorized_operations: NOT_REQUESTED,
             ..Default::default()
         };
+        let check = |name| self.access.check(Operation::Describe, ResourceType::Topic, name);
         if !asked.topic_id.is_zero() {
-            let topic = self.image.topic_by_id(asked.topic_id);
-            return topic.map_or_else(|| unknown(ErrorCode::UnknownTopicId), |topic| self.describe(topic));
+            let Some(topic) = self.image.topic_by_id(asked.topic_id) else {
+                return unknown(ErrorCode::UnknownTopicId);
+            };
+            return match check(topic.name.as_str()) {
+                Ok(()) => self.describe(topic),
+                Err(code) => MetadataResponseTopic { name: None, is_internal: false, ..unknown(code) },
+            };
         }
         let name = asked.name.as_deref().unwrap_or_default();
+        if let Err(code) = check(name) {
+            return MetadataResponseTopic { is_internal: false, ..unknown(code) };
+        }
         if let Some(topic) = self.image.topic(name) {
             return self.describe(topic);
         }
-        unknown(match TopicName::new(name) {
+        if self.creates
+            && let Err(code) = check_creation(self.access, name)
+        {
+            return unknown(code);
+        }
+        let code = match TopicName::new(name) {
             Ok(_) => ErrorCode::UnknownTopicOrPartition,
             Err(_) => ErrorCode::InvalidTopicException,
-        })
+        };
+        MetadataResponseTopic { topic_authorized_operations: self.operations(name), ..unknown(code) }
+    }
+
+    fn operations(&self, topic: &str) -> i32 {
+        match self.with_operations {
+            true => self.access.authorized_operations(ResourceType::Topic, topic),
+            false => NOT_REQUESTED,
+        }
     }
 
     fn describe(&self, topic: &Topic) -> MetadataResponseTopic {
@@ -175,7 +215,7 @@ impl View<'_> {
             topic_id: topic.id,
             is_internal: is_internal(topic.name.as_str()),
             partitions: partitions.map(|(index, partition)| self.partition(index.get(), partition)).collect(),
-            topic_authorized_operations: self.operations,
+            topic_authorized_operations: self.operations(topic.name.as_str()),
             ..Default::default()
         }
     }

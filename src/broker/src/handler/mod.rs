@@ -1,11 +1,11 @@
 //! The request handlers, one file for each API. They translate between requests and the other modules, and contain no
 //! rules of their own.
 
-pub mod acls;
 pub mod add_offsets_to_txn;
 pub mod add_partitions_to_txn;
 pub mod alter_configs;
 pub mod alter_replica_log_dirs;
+pub mod alter_security;
 pub mod api_versions;
 pub mod consumer_group_describe;
 pub mod consumer_group_heartbeat;
@@ -61,7 +61,19 @@ pub mod update_features;
 pub mod write_txn_markers;
 
 use milena_rpc::{Reply, ReplyFuture};
+use milena_security::acl::{Access, Operation, ResourceType};
+use milena_types::ErrorCode;
 use milena_wire::DecodeError;
+
+/// Whether the client may have `topic` created for it. Only a denial is logged; the controller logs the creation.
+fn check_creation(access: &Access, topic: &str) -> Result<(), ErrorCode> {
+    if access.allows_cluster(Operation::Create)
+        || access.allows(Operation::Create, ResourceType::Topic, topic)
+    {
+        return Ok(());
+    }
+    access.check(Operation::Create, ResourceType::Topic, topic)
+}
 
 /// Closes the connection after a request that cannot be decoded, as in Kafka.
 fn undecodable(error: &DecodeError) -> ReplyFuture {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use milena_group::{Reply as GroupReply, Request as GroupRequest};
 use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation, ResourceType};
 use milena_types::{ErrorCode, PartitionIndex, Uuid};
 use milena_wire::Str;
 use milena_wire::messages::offset_commit_request::{OffsetCommitRequest, OffsetCommitRequestTopic};
@@ -22,22 +23,31 @@ use crate::snapshot::Snapshot;
 const TOPIC_IDS_SINCE: i16 = 10;
 
 /// Commits, and answers.
-pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
     let mut asked: OffsetCommitRequest = match request.decode() {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
     let (ticket, version) = (request.ticket(), request.version);
+    if let Err(code) = access.check(Operation::Read, ResourceType::Group, &asked.group_id) {
+        return Reply::of(ticket, &all_refused(&asked, code)).ready();
+    }
     let mut answered = Answered::default();
     let snapshot = broker.snapshot().await;
     let has_ids = version >= TOPIC_IDS_SINCE;
-    asked.topics.retain_mut(|topic| resolve(&snapshot, topic, has_ids, &mut answered));
+    asked.topics.retain_mut(|topic| resolve(&snapshot, access, topic, has_ids, &mut answered));
     if asked.topics.is_empty() {
         return Reply::of(ticket, &answered.response).ready();
     }
     let named: Vec<Named> = asked.topics.iter().map(Named::of).collect();
     let group = asked.group_id.clone();
-    let answer = ask(broker, &group, GroupRequest::OffsetCommit { version, request: asked }).await;
+    let answer = ask(
+        broker,
+        (access, Operation::Read),
+        &group,
+        GroupRequest::OffsetCommit { version, request: asked },
+    )
+    .await;
     Box::pin(async move {
         match answer.await {
             Ok(GroupReply::OffsetCommit(response)) => {
@@ -52,16 +62,24 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
     })
 }
 
-/// Sets the name and the id of `topic`, and moves unknown partitions to the answers. Returns whether any are left.
+/// The response with the same error for all partitions.
+pub(super) fn all_refused(asked: &OffsetCommitRequest, code: ErrorCode) -> OffsetCommitResponse {
+    let topics = asked.topics.iter().map(|topic| Named::of(topic).all_with(code.code()));
+    OffsetCommitResponse { topics: topics.collect(), ..Default::default() }
+}
+
+/// Sets the name and the id of `topic`, and moves unknown and denied partitions to the answers. Returns whether any are
+/// left.
 pub(super) fn resolve(
     snapshot: &Snapshot,
+    access: &Access,
     topic: &mut OffsetCommitRequestTopic,
     has_ids: bool,
     answered: &mut Answered,
 ) -> bool {
     let known = match has_ids {
-        true => snapshot.topic_of_id(topic.topic_id),
-        false => snapshot.topic_named(&topic.name),
+        true => snapshot.allowed_topic_of_id(access, Operation::Read, topic.topic_id),
+        false => snapshot.allowed_topic_named(access, Operation::Read, &topic.name),
     };
     let known = match known {
         Ok(known) => known,

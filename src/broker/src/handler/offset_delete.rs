@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use milena_group::{Reply as GroupReply, Request as GroupRequest};
 use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation};
 use milena_types::{ErrorCode, PartitionIndex};
 use milena_wire::messages::offset_delete_request::{OffsetDeleteRequest, OffsetDeleteRequestTopic};
 use milena_wire::messages::offset_delete_response::{
@@ -17,7 +18,7 @@ use crate::broker::Broker;
 use crate::snapshot::Snapshot;
 
 /// Deletes, and answers.
-pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
     let mut asked: OffsetDeleteRequest = match request.decode() {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
@@ -26,11 +27,11 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
     let snapshot = broker.snapshot().await;
     let mut unknown = Vec::new();
     asked.topics.retain_mut(|topic| {
-        unknown.extend(take_unknown(&snapshot, topic));
+        unknown.extend(take_unknown(&snapshot, access, topic));
         !topic.partitions.is_empty()
     });
     let group = asked.group_id.clone();
-    let answer = ask(broker, &group, GroupRequest::OffsetDelete(asked)).await;
+    let answer = ask(broker, (access, Operation::Delete), &group, GroupRequest::OffsetDelete(asked)).await;
     Box::pin(async move {
         let mut response = match answer.await {
             Ok(GroupReply::OffsetDelete(response)) => response,
@@ -44,20 +45,21 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
     })
 }
 
-/// Removes the partitions of `topic` that do not exist, and returns the answer for them.
+/// Removes the partitions of `topic` that do not exist or are denied, and returns the answer for them.
 fn take_unknown(
     snapshot: &Snapshot,
+    access: &Access,
     topic: &mut OffsetDeleteRequestTopic,
 ) -> Option<OffsetDeleteResponseTopic> {
-    let known = snapshot.topic_named(&topic.name).ok();
+    let known = snapshot.allowed_topic_named(access, Operation::Read, &topic.name);
     let mut partitions = Vec::new();
     topic.partitions.retain(|partition| {
         let index = PartitionIndex(partition.partition_index);
-        let exists = known.is_some_and(|known| known.partition(index).is_some());
+        let exists = known.is_ok_and(|known| known.partition(index).is_some());
         if !exists {
             partitions.push(OffsetDeleteResponsePartition {
                 partition_index: partition.partition_index,
-                error_code: ErrorCode::UnknownTopicOrPartition.code(),
+                error_code: known.err().unwrap_or(ErrorCode::UnknownTopicOrPartition).code(),
             });
         }
         exists

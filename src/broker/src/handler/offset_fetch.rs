@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use milena_group::{Reply as GroupReply, Request as GroupRequest};
 use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation, ResourceType};
 use milena_types::{ErrorCode, Uuid};
 use milena_wire::Str;
 use milena_wire::messages::offset_fetch_request::{
@@ -30,7 +31,7 @@ const SEVERAL_GROUPS_SINCE: i16 = 8;
 const TOPIC_IDS_SINCE: i16 = 10;
 
 /// Answers.
-pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
     let asked: OffsetFetchRequest = match request.decode() {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
@@ -43,21 +44,33 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
     for mut group in groups(asked, version).into_iter().filter(|group| seen.insert(group.group_id.clone())) {
         let mut refused = Vec::new();
         if let Some(topics) = &mut group.topics {
-            topics.retain_mut(|topic| resolve(&snapshot, topic, version, &mut refused));
             remove_repeated_partitions(topics);
         }
         // before version 2, an error needs the partitions
         let named = if version < GROUP_ERROR_SINCE { group.topics.clone() } else { None };
+        if let Some(topics) = &mut group.topics {
+            topics.retain_mut(|topic| resolve(&snapshot, access, topic, version, &mut refused));
+        }
         let group_id = group.group_id.clone();
-        let answer = ask(broker, &group_id, GroupRequest::OffsetFetch { group, require_stable }).await;
+        let answer = ask(
+            broker,
+            (access, Operation::Describe),
+            &group_id,
+            GroupRequest::OffsetFetch { group, require_stable },
+        )
+        .await;
         answers.push((group_id.detached(), refused, named.unwrap_or_default(), answer));
     }
-    let broker = broker.clone();
+    let (broker, access) = (broker.clone(), access.clone());
     Box::pin(async move {
         let mut groups = Vec::new();
         for (group_id, refused, named, answer) in answers {
             let mut group = group_of(group_id, answer.await);
             if group.error_code == ErrorCode::None.code() {
+                // for a request for all offsets
+                group
+                    .topics
+                    .retain(|topic| access.allows(Operation::Describe, ResourceType::Topic, &topic.name));
                 group.topics.extend(refused);
             } else {
                 let code = group.error_code;
@@ -75,7 +88,7 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
 fn remove_repeated_partitions(topics: &mut [OffsetFetchRequestTopics]) {
     let mut seen = BTreeSet::new();
     for topic in topics {
-        topic.partition_indexes.retain(|index| seen.insert((topic.name.clone(), *index)));
+        topic.partition_indexes.retain(|index| seen.insert((topic.topic_id, topic.name.clone(), *index)));
     }
 }
 
@@ -95,19 +108,24 @@ fn groups(asked: OffsetFetchRequest, version: i16) -> Vec<OffsetFetchRequestGrou
     vec![OffsetFetchRequestGroup { group_id: asked.group_id, topics, ..Default::default() }]
 }
 
-/// Sets the name and the id of `topic`. A topic that only has an unknown id is refused; one with an unknown name has no
-/// offsets, as in Kafka.
+/// Sets the name and the id of `topic`. A topic that is denied or only has an unknown id is refused; one with an unknown
+/// name has no offsets, as in Kafka.
 fn resolve(
     snapshot: &Snapshot,
+    access: &Access,
     topic: &mut OffsetFetchRequestTopics,
     version: i16,
     refused: &mut Vec<OffsetFetchResponseTopics>,
 ) -> bool {
     if version < TOPIC_IDS_SINCE {
+        if let Err(code) = access.check(Operation::Describe, ResourceType::Topic, &topic.name) {
+            refused.push(all_with(topic, code.code()));
+            return false;
+        }
         topic.topic_id = snapshot.topic_named(&topic.name).map_or(Uuid::ZERO, |known| known.id);
         return true;
     }
-    match snapshot.topic_of_id(topic.topic_id) {
+    match snapshot.allowed_topic_of_id(access, Operation::Describe, topic.topic_id) {
         Ok(known) => topic.name = Str::from(&known.name),
         Err(code) => refused.push(all_with(topic, code.code())),
     }

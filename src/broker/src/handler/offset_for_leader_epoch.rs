@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation};
 use milena_types::{ErrorCode, LeaderEpoch, Offset};
 use milena_wire::messages::offset_for_leader_epoch_request::{
     OffsetForLeaderEpochRequest, OffsetForLeaderPartition,
@@ -18,17 +19,19 @@ use crate::broker::Broker;
 use crate::partition::Partition;
 
 /// Answers.
-pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
     let asked: OffsetForLeaderEpochRequest = match request.decode() {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
     let snapshot = broker.snapshot().await;
     let mut response = OffsetForLeaderEpochResponse::default();
+    // brokers need no permission for each topic
+    let access = if access.allows_cluster(Operation::ClusterAction) { &Access::OPEN } else { access };
     let mut seen = BTreeSet::new();
     for topic in &asked.topics {
         let mut answers = OffsetForLeaderTopicResult { topic: topic.topic.clone(), ..Default::default() };
-        let of = snapshot.topic_named(&topic.topic);
+        let of = snapshot.allowed_topic_named(access, Operation::Describe, &topic.topic);
         for partition in &topic.partitions {
             if !seen.insert((topic.topic.as_str(), partition.partition)) {
                 // each partition once, so that a small request cannot cause a large response

@@ -12,6 +12,7 @@ use milena_metadata::Topic;
 use milena_probe::{always, buggify, sometimes};
 use milena_replica::{AckWait, Acknowledgement, Acks, UnknownAcks};
 use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation};
 use milena_types::internal_topics::is_internal;
 use milena_types::{ErrorCode, Instant, PartitionIndex};
 use milena_wire::messages::produce_request::{PartitionProduceData, ProduceRequest};
@@ -20,7 +21,7 @@ use milena_wire::{Records, Str};
 
 use super::produce_answer::{self, MessageBudget};
 use super::produce_duplicates::superseded;
-use super::produce_transactions::verify;
+use super::produce_transactions::{check_transactional_id, verify};
 use super::{leader_hints, undecodable};
 use crate::broker::Broker;
 use crate::fetch::purgatory::{Expired, Kind};
@@ -61,8 +62,8 @@ struct Pending {
 }
 
 /// Appends and answers.
-pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
-    let produce: ProduceRequest = match request.decode() {
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
+    let mut produce: ProduceRequest = match request.decode() {
         Ok(produce) => produce,
         Err(error) => return undecodable(&error),
     };
@@ -72,7 +73,10 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
     let deadline = broker.runtime.clock.now().after(timeout_of(&produce));
     let acks = Acks::try_from(produce.acks);
     let is_admin = request.client_id.as_deref() == Some(ADMIN_CLIENT);
-    let (mut response, pending) = append_all(broker, produce, request.version, is_admin).await;
+    let (mut response, pending) = match check_transactional_id(access, &mut produce) {
+        Ok(()) => append_all(broker, access, produce, request.version, is_admin).await,
+        Err(code) => (produce_answer::all_rejected(&produce, code), Vec::new()),
+    };
     if acks == Ok(Acks::None) {
         return unacknowledged(&response).ready();
     }
@@ -91,13 +95,14 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
 /// Appends to all partitions. Returns the response, and the partitions whose acknowledgement is pending.
 async fn append_all(
     broker: &Arc<Broker>,
+    access: &Access,
     produce: ProduceRequest,
     version: i16,
     is_admin: bool,
 ) -> (ProduceResponse, Vec<Pending>) {
     let acks = Acks::try_from(produce.acks);
     let snapshot = broker.snapshot().await;
-    let mut verified = verify(broker, &snapshot, &produce, version).await;
+    let mut verified = verify(broker, access, &snapshot, &produce, version).await;
     let superseded = superseded(&produce.topic_data);
     let mut superseded = superseded.iter().peekable();
     let mut response = ProduceResponse::default();
@@ -110,9 +115,9 @@ async fn append_all(
         let name = Str::copy_from(&topic.name);
         let mut answers = TopicProduceResponse { name, topic_id: topic.topic_id, ..Default::default() };
         let of = if version >= 13 {
-            snapshot.topic_of_id(topic.topic_id)
+            snapshot.allowed_topic_of_id(access, Operation::Write, topic.topic_id)
         } else {
-            snapshot.topic_named(&topic.name)
+            snapshot.allowed_topic_named(access, Operation::Write, &topic.name)
         };
         for (nth, data) in (0..).zip(&topic.partition_data) {
             if superseded.next_if_eq(&&(at, nth)).is_some() {

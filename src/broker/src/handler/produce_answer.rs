@@ -3,9 +3,12 @@
 
 use milena_batch::RecordFault;
 use milena_probe::sometimes;
-use milena_types::Timestamp;
+use milena_types::{ErrorCode, Timestamp};
 use milena_wire::Str;
-use milena_wire::messages::produce_response::{BatchIndexAndErrorMessage, PartitionProduceResponse};
+use milena_wire::messages::produce_request::ProduceRequest;
+use milena_wire::messages::produce_response::{
+    BatchIndexAndErrorMessage, PartitionProduceResponse, ProduceResponse, TopicProduceResponse,
+};
 
 use crate::partition::append::Appended;
 use crate::partition::refused::Refused;
@@ -86,6 +89,18 @@ pub(super) fn rejected(
     }
 }
 
+/// The response with the same error for all partitions.
+pub(super) fn all_rejected(produce: &ProduceRequest, code: ErrorCode) -> ProduceResponse {
+    let rejected = |index| PartitionProduceResponse { error_code: code.code(), ..blank(index) };
+    let topics = produce.topic_data.iter().map(|topic| TopicProduceResponse {
+        name: topic.name.detached(),
+        topic_id: topic.topic_id,
+        partition_responses: topic.partition_data.iter().map(|data| rejected(data.index)).collect(),
+        ..Default::default()
+    });
+    ProduceResponse { responses: topics.collect(), ..Default::default() }
+}
+
 fn record_error(fault: &RecordFault, messages: &mut MessageBudget) -> BatchIndexAndErrorMessage {
     BatchIndexAndErrorMessage {
         batch_index: fault.index,
@@ -97,7 +112,6 @@ fn record_error(fault: &RecordFault, messages: &mut MessageBudget) -> BatchIndex
 #[cfg(test)]
 mod tests {
     use milena_batch::{BatchError, RECORD_FAULTS_MAX, RecordReason, RefusedRecords};
-    use milena_types::ErrorCode;
 
     use super::*;
 

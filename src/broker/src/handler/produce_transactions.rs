@@ -5,7 +5,9 @@
 use std::collections::BTreeMap;
 
 use milena_batch::BatchHeader;
+use milena_metadata::Topic;
 use milena_probe::sometimes;
+use milena_security::acl::{Access, Operation, ResourceType};
 use milena_types::{ErrorCode, ProducerEpoch, ProducerId};
 use milena_wire::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
@@ -41,9 +43,27 @@ struct Begun {
     verification: Verification,
 }
 
+/// A request with transactional batches needs a transactional id that the client may use. In any other request such an
+/// id is removed, so that it permits nothing.
+pub(super) fn check_transactional_id(access: &Access, produce: &mut ProduceRequest) -> Result<(), ErrorCode> {
+    let is_allowed = |id: &Str| access.allows(Operation::Write, ResourceType::TransactionalId, id);
+    if access.is_open() || produce.transactional_id.as_ref().is_some_and(is_allowed) {
+        return Ok(());
+    }
+    let denied = produce.transactional_id.take();
+    let mut partitions = produce.topic_data.iter().flat_map(|topic| &topic.partition_data);
+    if !partitions.any(|data| transactional_batch(data).is_some()) {
+        return Ok(());
+    }
+    denied.map_or(Err(ErrorCode::TransactionalIdAuthorizationFailed), |id| {
+        access.check(Operation::Write, ResourceType::TransactionalId, &id)
+    })
+}
+
 /// Verifies the transactional batches of a request, all of them with one question.
 pub(super) async fn verify(
     broker: &Broker,
+    access: &Access,
     snapshot: &Snapshot,
     produce: &ProduceRequest,
     version: i16,
@@ -56,8 +76,9 @@ pub(super) async fn verify(
             true => snapshot.topic_of_id(topic.topic_id),
             false => snapshot.topic_named(&topic.name),
         };
-        // the append rejects unknown topics
-        let Ok(of) = of else { continue };
+        // the append rejects unknown and denied topics
+        let is_allowed = |of: &&Topic| access.allows(Operation::Write, ResourceType::Topic, of.name.as_str());
+        let Some(of) = of.ok().filter(is_allowed) else { continue };
         for (nth, data) in topic.partition_data.iter().enumerate() {
             let Some(batch) = transactional_batch(data) else { continue };
             let Ok((partition, _)) = snapshot.partition_of(of, data.index) else { continue };

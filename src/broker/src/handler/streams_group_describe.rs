@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use milena_group::{Reply as GroupReply, Request as GroupRequest};
 use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation, ResourceType};
 use milena_types::ErrorCode;
 use milena_wire::messages::streams_group_describe_request::StreamsGroupDescribeRequest;
 use milena_wire::messages::streams_group_describe_response::{DescribedGroup, StreamsGroupDescribeResponse};
 
-use super::groups::{GROUP_OPERATIONS, ask, is_enabled, refusal};
+use super::groups::{ask, check_topics, is_enabled, refusal};
 use super::undecodable;
 use crate::broker::Broker;
 
@@ -17,7 +18,7 @@ use crate::broker::Broker;
 const DESCRIPTION_NOT_STORED: i8 = 1;
 
 /// Answers. Each group is described once, so that a small request cannot cause a large response.
-pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
     let asked: StreamsGroupDescribeRequest = match request.decode() {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
@@ -29,22 +30,27 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
     for group_id in asked.group_ids.iter().filter(|group_id| seen.insert(group_id.as_bytes().clone())) {
         if is_enabled {
             let describe = GroupRequest::StreamsDescribe(group_id.clone());
-            answers.push((group_id.clone(), ask(broker, group_id, describe).await));
+            answers.push((
+                group_id.clone(),
+                ask(broker, (access, Operation::Describe), group_id, describe).await,
+            ));
         } else {
             groups.push(refused(group_id.clone(), ErrorCode::UnsupportedVersion.code()));
         }
     }
     let (with_operations, with_description) =
         (asked.include_authorized_operations, asked.include_topology_description);
+    let access = access.clone();
     Box::pin(async move {
         for (group_id, answer) in answers {
             let mut group = match answer.await {
-                Ok(GroupReply::StreamsDescribe(group)) => *group,
+                Ok(GroupReply::StreamsDescribe(group)) => hide_denied(&access, *group),
                 other => refused(group_id, refusal(other)),
             };
             let is_found = group.error_code == ErrorCode::None.code();
             if is_found && with_operations {
-                group.authorized_operations = GROUP_OPERATIONS;
+                group.authorized_operations =
+                    access.authorized_operations(ResourceType::Group, &group.group_id);
             }
             if is_found && with_description {
                 group.topology_description_status = DESCRIPTION_NOT_STORED;
@@ -53,4 +59,20 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
         }
         Reply::of(ticket, &StreamsGroupDescribeResponse { groups, ..Default::default() })
     })
+}
+
+/// Replaces a group by an error if the client may not describe a topic of its topology.
+fn hide_denied(access: &Access, group: DescribedGroup) -> DescribedGroup {
+    let parts = group.topology.iter().flat_map(|topology| topology.subtopologies.iter().flatten());
+    let topics = parts.flat_map(|part| {
+        let internal = part.repartition_source_topics.iter().chain(&part.state_changelog_topics);
+        part.source_topics
+            .iter()
+            .chain(&part.repartition_sink_topics)
+            .chain(internal.map(|topic| &topic.name))
+    });
+    let Err(code) = check_topics(access, topics) else { return group };
+    let error_message =
+        Some("The described group uses topics that the client is not authorized to describe.".into());
+    DescribedGroup { group_id: group.group_id, error_code: code.code(), error_message, ..Default::default() }
 }

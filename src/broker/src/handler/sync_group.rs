@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use milena_group::{Reply as GroupReply, Request as GroupRequest};
 use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation};
 use milena_types::ErrorCode;
 use milena_wire::messages::sync_group_request::SyncGroupRequest;
 use milena_wire::messages::sync_group_response::SyncGroupResponse;
@@ -16,7 +17,7 @@ use crate::broker::Broker;
 const PROTOCOL_SINCE: i16 = 5;
 
 /// Answers when the leader has sent the assignment.
-pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
     let asked: SyncGroupRequest = match request.decode() {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
@@ -28,7 +29,7 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
         return Reply::of(ticket, &SyncGroupResponse { error_code, ..Default::default() }).ready();
     }
     let group = asked.group_id.clone();
-    let answer = ask(broker, &group, GroupRequest::SyncGroup(asked)).await;
+    let answer = ask(broker, (access, Operation::Read), &group, GroupRequest::SyncGroup(asked)).await;
     Box::pin(async move {
         let response = match answer.await {
             Ok(GroupReply::SyncGroup(response)) => response,

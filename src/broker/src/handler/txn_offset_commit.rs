@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use milena_group::{Reply as GroupReply, Request as GroupRequest, Transaction};
 use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation, ResourceType};
 use milena_types::internal_topics::CONSUMER_OFFSETS;
 use milena_types::{ErrorCode, ProducerEpoch, ProducerId, Sequence};
 use milena_wire::Str;
@@ -19,7 +20,7 @@ use milena_wire::messages::txn_offset_commit_response::{
     TxnOffsetCommitResponse, TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
 };
 
-use super::offset_commit::{Answered, Named, resolve};
+use super::offset_commit::{Answered, Named, all_refused, resolve};
 use super::undecodable;
 use crate::broker::Broker;
 use crate::coordinators::GroupAnswer;
@@ -37,7 +38,7 @@ const ADDS_PARTITION_SINCE: i16 = 5;
 const TOPIC_IDS_SINCE: i16 = 6;
 
 /// Commits, and answers.
-pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
     let asked: TxnOffsetCommitRequest = match request.decode() {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
@@ -46,7 +47,15 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
     let snapshot = broker.snapshot().await;
     let mut answered = Answered::default();
     let mut commit = commit_of(&asked);
-    commit.topics.retain_mut(|topic| resolve(&snapshot, topic, version >= TOPIC_IDS_SINCE, &mut answered));
+    let allowed = access.check(Operation::Write, ResourceType::TransactionalId, &asked.transactional_id);
+    if let Err(code) =
+        allowed.and_then(|()| access.check(Operation::Read, ResourceType::Group, &asked.group_id))
+    {
+        return Reply::of(ticket, &response_of(all_refused(&commit, code))).ready();
+    }
+    commit
+        .topics
+        .retain_mut(|topic| resolve(&snapshot, access, topic, version >= TOPIC_IDS_SINCE, &mut answered));
     let named: Vec<Named> = commit.topics.iter().map(Named::of).collect();
     let broker = broker.clone();
     Box::pin(async move {

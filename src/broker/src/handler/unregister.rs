@@ -23,7 +23,12 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
     };
     let unreachable = ApiError::new(ErrorCode::NotController, "No active controller could be reached.");
     let otherwise = wanted.error_reply(&unreachable);
-    match broker.controller.change(wanted, TIMEOUT_MAX).await.map_or(otherwise, |changed| changed.reply) {
+    match broker
+        .controller
+        .change_for(&request, wanted, TIMEOUT_MAX)
+        .await
+        .map_or(otherwise, |changed| changed.reply)
+    {
         ControllerReply::UnregisterBroker(response) => Reply::of(&request, &response).ready(),
         ControllerReply::UnregisterController(response) => Reply::of(&request, &response).ready(),
         _ => Reply::Close { reason: "the controller sent an unexpected reply".to_owned() }.ready(),

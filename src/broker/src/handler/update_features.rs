@@ -36,7 +36,12 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
     let unreachable = ApiError::new(ErrorCode::NotController, "No active controller could be reached.");
     let otherwise = wanted.error_reply(&unreachable);
     // the levels are set, even if this broker does not show them in time
-    match broker.controller.change(wanted, timeout).await.map_or(otherwise, |changed| changed.reply) {
+    match broker
+        .controller
+        .change_for(&request, wanted, timeout)
+        .await
+        .map_or(otherwise, |changed| changed.reply)
+    {
         ControllerReply::UpdateFeatures(response) => {
             Reply::of(&request, &adapt(request.version, &features, response)).ready()
         }

@@ -7,6 +7,7 @@ use milena_probe::sometimes;
 use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_runtime::Lane;
 use milena_runtime::sync::oneshot;
+use milena_security::acl::{Access, Operation};
 use milena_types::{ErrorCode, PartitionIndex, TopicName, TopicPartition};
 use milena_wire::messages::write_txn_markers_request::{WritableTxnMarker, WriteTxnMarkersRequest};
 use milena_wire::messages::write_txn_markers_response::{
@@ -27,14 +28,19 @@ const COMMIT_WAIT: Duration = Duration::from_millis(500);
 const WRITES_MAX: usize = 10_000;
 
 /// Writes all markers at the same time, and answers when they are committed.
-pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
     let asked: WriteTxnMarkersRequest = match request.decode() {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
     let ticket = request.ticket();
+    // operators abort hanging transactions with Alter (KIP-664); the audit log shows those, and not the markers of brokers
+    let is_operator =
+        !access.allows_cluster(Operation::ClusterAction) && access.allows_cluster(Operation::Alter);
+    let allowed = access.check_cluster(if is_operator { Operation::Alter } else { Operation::ClusterAction });
     let mut left = WRITES_MAX;
-    let begun: Vec<_> = asked.markers.iter().map(|marker| begin(broker, marker, &mut left)).collect();
+    let begun: Vec<_> =
+        asked.markers.iter().map(|marker| begin(broker, allowed, marker, &mut left)).collect();
     Box::pin(async move {
         let mut markers = Vec::new();
         for (producer_id, topics) in begun {
@@ -63,9 +69,10 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
 
 type Written = (i32, Result<oneshot::Receiver<ErrorCode>, ErrorCode>);
 
-/// Begins to write a marker to its partitions, as long as writes are `left`.
+/// Begins to write a marker to its partitions, if that is `allowed` and as long as writes are `left`.
 fn begin(
     broker: &Arc<Broker>,
+    allowed: Result<(), ErrorCode>,
     marker: &WritableTxnMarker,
     left: &mut usize,
 ) -> (i64, Vec<(milena_wire::Str, Vec<Written>)>) {
@@ -74,6 +81,9 @@ fn begin(
     let topics = marker.topics.iter().map(|topic| {
         let name = TopicName::new(&topic.name);
         let partitions = topic.partition_indexes.iter().map(|index| {
+            if let Err(code) = allowed {
+                return (*index, Err(code));
+            }
             let Ok(name) = &name else { return (*index, Err(ErrorCode::UnknownTopicOrPartition)) };
             if *left == 0 {
                 return (*index, Err(ErrorCode::RequestTimedOut));

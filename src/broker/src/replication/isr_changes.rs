@@ -63,7 +63,7 @@ impl IsrChanges {
         // value before it continues with a smaller ISR
         let timeout =
             if changes.iter().any(|one| shrinks(&now, one)) { SHOWN_WITHIN } else { Duration::ZERO };
-        let answered = match self.controller.change(request, timeout).await {
+        let answered = match self.controller.change(None, request, timeout).await {
             Ok(Changed { is_shown: false, .. }) if !timeout.is_zero() => Err(ErrorCode::NetworkException),
             Ok(Changed { reply: Reply::AlterPartition(response), .. }) => outcomes(&response),
             Ok(_) => Err(ErrorCode::UnknownServerError),

@@ -45,6 +45,12 @@ impl Consumer {
             Some(metadata) => self.put_member(decision, member_id, metadata)?,
             None => false,
         };
+        if let Some(client) = &caller.client
+            && let Some(pattern) = self.members.get(member_id).and_then(|member| member.pattern())
+            && self.patterns.heard(pattern, client)
+        {
+            self.refreshed = None;
+        }
         self.update_target(decision, config, is_changed);
         let has_news = self.reconcile(decision, member_id, &report);
         self.renew(member_id, now, config.session_timeout, |member| member.revocation_deadline(now));

@@ -9,10 +9,10 @@ use milena_wire::Str;
 use regex::bytes::{Regex, RegexBuilder};
 
 use super::{Counts, record};
-use crate::Cluster;
 use crate::classic::NEVER;
 use crate::decision::Decision;
 use crate::text::Quoted;
+use crate::{Client, Cluster};
 
 /// The longest pattern.
 const PATTERN_BYTES_MAX: usize = 16 * 1024;
@@ -105,6 +105,9 @@ fn translated(mut rest: &str) -> String {
 pub(super) struct Patterns {
     /// The topics that each pattern matches, sorted. They are in the log.
     pub resolved: BTreeMap<Str, Vec<Str>>,
+    /// With an authorizer, the subscriber of each pattern that was heard last. A pattern matches only topics that it may
+    /// describe. They are not in the log: after a failover, a pattern finds no new topics until a heartbeat.
+    subscribers: BTreeMap<Str, Client>,
     /// The [`fingerprint`] when all patterns were last queued.
     queued_for: Option<u128>,
     /// The patterns to match.
@@ -123,9 +126,10 @@ struct Scan {
     found: Vec<Str>,
 }
 
-/// Changes when a topic is created or deleted.
+/// Changes when a topic or an ACL is created or deleted.
 fn fingerprint(cluster: &dyn Cluster) -> u128 {
-    cluster.topics().map(|topic| u128::from_le_bytes(topic.id.0)).fold(0, u128::wrapping_add)
+    let acls = cluster.acl_fingerprint().unwrap_or(0);
+    cluster.topics().map(|topic| u128::from_le_bytes(topic.id.0)).fold(acls, u128::wrapping_add)
 }
 
 impl Patterns {
@@ -134,11 +138,29 @@ impl Patterns {
         self.paused_until.unwrap_or(NEVER)
     }
 
+    /// Notes a heartbeat of a subscriber of `pattern`. Returns whether it is the first, so that matching must be repeated.
+    pub(super) fn heard(&mut self, pattern: &Str, client: &Client) -> bool {
+        let is_first = self.subscribers.insert(pattern.clone(), client.clone()).is_none();
+        if is_first {
+            self.queued_for = None;
+        }
+        is_first
+    }
+
+    fn is_visible(&self, cluster: &dyn Cluster, pattern: &Str, topic: &str) -> bool {
+        let was_found = |found: &Vec<Str>| found.binary_search_by(|name| name.as_str().cmp(topic)).is_ok();
+        match self.subscribers.get(pattern) {
+            Some(client) => cluster.may_describe(client, topic),
+            None => cluster.acl_fingerprint().is_none() || self.resolved.get(pattern).is_some_and(was_found),
+        }
+    }
+
     /// Deletes the patterns that are not `used` any more, and queues the new ones.
     pub(super) fn follow(&mut self, decision: &mut Decision<'_>, used: &Counts<Str>) {
         for (pattern, _) in self.resolved.extract_if(.., |pattern, _| !used.contains_key(pattern)) {
             record::write_pattern(decision, &pattern, None);
         }
+        self.subscribers.retain(|pattern, _| used.contains_key(pattern));
         if self.queue.front().is_some_and(|first| !used.contains_key(first)) {
             self.scan = None;
         }
@@ -204,7 +226,9 @@ impl Patterns {
                 return None;
             }
             *work += compiled.size * topic.name.len();
-            if compiled.regex.is_match(topic.name.as_bytes()) {
+            if compiled.regex.is_match(topic.name.as_bytes())
+                && self.is_visible(decision.cluster, pattern, topic.name)
+            {
                 found.push(Str::copy_from(topic.name));
             }
         }

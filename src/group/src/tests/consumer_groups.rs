@@ -228,6 +228,33 @@ fn a_pattern_follows_the_topics() {
 }
 
 #[test]
+fn a_pattern_matches_only_topics_that_its_subscriber_may_describe() {
+    fn partitions_of_ann(world: &mut World, request: Beat) -> (i32, Option<usize>) {
+        let client = Some(crate::Client { principal: "User:ann".into(), address: [10, 0, 0, 1].into() });
+        let caller = crate::Caller { client, ..caller("client", 1) };
+        let reply = world.ask(Request::ConsumerHeartbeat { caller, entropy: [1, 2], request });
+        let Reply::ConsumerHeartbeat(response) = reply else { panic!("{reply:?}") };
+        (response.member_epoch, response.assignment.map(|assignment| assignment.topic_partitions.len()))
+    }
+    let denied = |topic: &str| Some([("User:ann".to_owned(), topic.to_owned())].into());
+    let mut world = world();
+    world.change_cluster(|cluster| cluster.denied = denied("orders"));
+    assert_eq!(partitions_of_ann(&mut world, by_pattern("ord.*")), (2, Some(0)));
+
+    world.change_cluster(|cluster| cluster.denied = denied("orders-2"));
+    world.pass(SECOND);
+    assert_eq!(partitions_of_ann(&mut world, brief("a", 2)), (3, Some(1)));
+
+    // a new coordinator does not know the subscriber until its next heartbeat
+    world.fail_over();
+    world.change_cluster(|cluster| _ = cluster.topics.insert("orders-2".to_owned(), (Uuid([2; 16]), 1)));
+    world.change_cluster(|cluster| _ = cluster.topics.insert("orders-3".to_owned(), (Uuid([3; 16]), 1)));
+    world.pass(SECOND);
+    assert_eq!(world.response(brief("a", 3)).member_epoch, 3);
+    assert_eq!(partitions_of_ann(&mut world, brief("a", 3)), (4, Some(2)));
+}
+
+#[test]
 fn a_costly_pattern_is_matched_in_slices() {
     let mut world = world();
     let topics = (0..1000u128).map(|number| (format!("topic-{number}"), (Uuid(number.to_be_bytes()), 1)));

@@ -1,0 +1,76 @@
+//! Enforces client quotas on this broker. A client above its quota gets its response at once, with a throttle time,
+//! and its connection is muted for that time (KIP-219).
+
+mod account;
+mod throttle_time;
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use milena_config::ServerConfig;
+use milena_probe::sometimes;
+use milena_rpc::Request;
+use milena_runtime::{Runtime, Shared};
+use milena_security::quota::{Client, ConnectionUsage, Usage, Windows};
+use milena_wire::ApiKey;
+
+use crate::metadata_view::MetadataView;
+pub(crate) use account::Account;
+
+/// The usage of all clients. Clones share it.
+#[derive(Clone)]
+pub(crate) struct Quotas {
+    runtime: Runtime,
+    metadata: MetadataView,
+    usage: Shared<Usage>,
+    connections: Shared<ConnectionUsage>,
+}
+
+impl Quotas {
+    /// No usage yet. The limits are read from `metadata` each time, so a change applies to the next request.
+    pub(crate) fn new(runtime: &Runtime, metadata: &MetadataView, server: &ServerConfig) -> Quotas {
+        let windows = Windows::from(server.security.quota_window);
+        Quotas {
+            runtime: runtime.clone(),
+            metadata: metadata.clone(),
+            usage: runtime.shared(Usage::new(windows)),
+            connections: runtime.shared(ConnectionUsage::new(windows)),
+        }
+    }
+
+    /// The account for a request that is to go through [`Account::serve`]; `None` if nothing is charged.
+    #[inline]
+    pub(crate) fn account(&self, request: &Request) -> Option<Account> {
+        // markers come from brokers, and only the handler of a fetch knows whether it comes from a follower
+        if !self.metadata.has_quotas() || matches!(request.key, ApiKey::WriteTxnMarkers | ApiKey::Fetch) {
+            return None;
+        }
+        self.open(request)
+    }
+
+    /// The account for the fetch of a consumer; `None` if nothing is charged.
+    #[inline]
+    pub(crate) fn consumer_account(&self, request: &Request) -> Option<Account> {
+        self.metadata.has_quotas().then(|| self.open(request)).flatten()
+    }
+
+    fn open(&self, request: &Request) -> Option<Account> {
+        let connection = &request.connection;
+        let client =
+            Client::new(connection.identity.principal.name(), request.client_id.as_deref().unwrap_or(""));
+        let is_limited = self.metadata.snapshot_now().image.client_quotas().has_limit(&client);
+        (is_limited && connection.is_authenticated).then(|| Account::new(self, client, connection))
+    }
+
+    /// Counts a new connection from `address`. Fails with the time after which to close it, if the address is above
+    /// its `connection_creation_rate`.
+    pub(crate) fn admits(&self, address: IpAddr) -> Result<(), Duration> {
+        let Some(limit) = self.metadata.snapshot_now().image.client_quotas().connection_rate(address) else {
+            return Ok(());
+        };
+        let now = self.runtime.clock.now();
+        let admitted = self.connections.with_now(|usage| usage.connect(address, limit, now));
+        sometimes!("an address exceeded its rate of new connections", admitted.is_err());
+        admitted
+    }
+}
