@@ -167,7 +167,7 @@ STALL_SECONDS = 1800
 
 
 def copy_table(postgres, broker, worker, table, count, phase):
-    """Runs a connector until the topic has the last row. Returns the seconds on the clock, and the worker's CPU seconds."""
+    """Runs a connector until the topic has the last row. Returns the seconds on the clock, and the worker's two kinds of CPU seconds."""
     name, mode = f"{table}_{phase}", {"snapshot": "initial_only", "stream": "no_data"}[phase]
     topic, config = f"{name}.public.{table}", {"slot.name": f"{table}_{worker.name.lower()}", "publication.name": table, "snapshot.mode": mode}
     config.update({"table.include.list": f"public.{table}", "producer.override.transaction.timeout.ms": "600000"})
@@ -185,7 +185,7 @@ def copy_table(postgres, broker, worker, table, count, phase):
             worker.check(name)
             expect(f"{name} in {worker.name} is stuck", worker.process.poll() is not None or time.monotonic() - moved > STALL_SECONDS, False)
             time.sleep(2)
-    spent = time.monotonic() - start, worker.cpu_seconds() - cpu
+    spent = time.monotonic() - start, *(now - before for now, before in zip(worker.cpu_seconds(), cpu))
     # beyond the rows, there is only a marker for each transaction
     expect(f"{name} in {worker.name} has repeated rows", broker.end_offset(topic) > count * 1.02, False)
     worker.call("DELETE", f"/connectors/{name}")
@@ -204,14 +204,15 @@ def speed(stack):
         worker = kind(stack, broker, **options, exactly_once_source_support=os.environ.get("EXACTLY_ONCE", "enabled"), **NO_SCHEMAS, **PATIENT)
         for table, count in tables.items():
             for phase in ("snapshot", "stream"):
-                seconds, cpu = figures[worker.name, phase] = copy_table(postgres, broker, worker, table, count, phase)
+                seconds, cpu, _ = figures[worker.name, phase] = copy_table(postgres, broker, worker, table, count, phase)
                 what = "warm-up" if table == "warm" else phase
                 print(f"{worker.name}, {what} of {count} rows: {count / seconds:,.0f} rows/s, {cpu:.2f} CPU s, {count / cpu:,.0f} rows per CPU s", flush=True)
         figures[worker.name] = worker.peak_megabytes()
         worker.kill()
         broker.kill()
     for phase in ("snapshot", "stream"):
-        print(f"{phase}: {figures['Debezium', phase][1] / figures['Milena', phase][1]:.1f} times the rows per CPU second")
+        _, total, compiled = (theirs / ours for theirs, ours in zip(figures["Debezium", phase], figures["Milena", phase]))
+        print(f"{phase}: {total:.1f} times the rows per CPU second; {compiled:.1f} without the JVM's compiler threads")
     print(f"peak memory: Debezium {figures['Debezium']:.0f} MiB, Milena {figures['Milena']:.0f} MiB")
 
 

@@ -102,7 +102,7 @@ class Process:
         self.kill()
 
     def cpu_seconds(self):
-        """Without the compiler threads of a JVM, whose work ends some time after the start."""
+        """Those of all threads, and those without the compiler threads of a JVM, whose work ends some time after the start."""
 
         def used(path, name=""):
             with contextlib.suppress(FileNotFoundError, ProcessLookupError), open(path, encoding="utf-8") as file:
@@ -111,7 +111,8 @@ class Process:
             return 0
 
         folder = f"/proc/{self.process.pid}"
-        return used(f"{folder}/stat") - sum(used(path, " Compiler") for path in glob.glob(f"{folder}/task/*/stat"))
+        total = used(f"{folder}/stat")
+        return total, total - sum(used(path, " Compiler") for path in glob.glob(f"{folder}/task/*/stat"))
 
     def peak_megabytes(self):
         with open(f"/proc/{self.process.pid}/status", encoding="ascii") as file:
