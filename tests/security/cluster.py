@@ -61,6 +61,7 @@ class Journey:
             "ssl.truststore.location": self.trust,
             "ssl.client.auth": "required",
             "ssl.principal.mapping.rules": r"RULE:^CN=(node)-\d$/$1/",
+            "milena.audit.log": f"{self.directory}/audit.log",
             "milena.allow.open.listeners": "false",
         }
 
@@ -151,10 +152,14 @@ class Journey:
     def check_secrets(self):
         described = self.configs(1, "--describe", "--all")
         assert "listener.name.client.ssl.keystore.password=null sensitive=true" in described, described
-        for text in [described, *map(self.cluster.log, NODES)]:
+        with open(f"{self.directory}/audit.log", encoding="utf-8") as file:
+            audit = file.read()
+        assert "IncrementalAlterConfigs" in audit and 'principal="User:admin"' in audit, audit
+        for text in [described, audit, *map(self.cluster.log, NODES)]:
             for secret in [PASSWORD, *USERS.values()]:
                 assert secret not in text, secret
-        print("ok: no secret in DescribeConfigs or in the logs")
+        assert not any("did not authenticate" in self.cluster.log(node) for node in NODES), "a warning about a healthy cluster"
+        print("ok: no secret in DescribeConfigs, the logs or the audit log")
 
 
 def main(binary):

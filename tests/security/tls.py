@@ -113,6 +113,17 @@ def check_start(binary, directory, ca, expired):
         print("ok:", said.strip().splitlines()[-1])
 
 
+def check_open_listener(binary, directory):
+    for host, warnings in ("127.0.0.1", 0), ("0.0.0.0", 1):
+        cluster = Cluster(binary, directory, {"CLIENT": "PLAINTEXT"}, {})
+        ports, basics = cluster.ports[1], cluster.basics(1)
+        listeners = ",".join(f"{name}://{host}:{port}" for name, port in ports.items())
+        write_properties(cluster.file(1), {**basics, "listeners": listeners, "advertised.listeners": basics["listeners"]})
+        with cluster:
+            assert cluster.log().count("without authentication") == warnings, cluster.log()
+    print("ok: one warning for open listeners that other machines can reach")
+
+
 def main(server):
     with workspace() as directory:
         ca = Authority(directory)
@@ -137,6 +148,7 @@ def main(server):
             assert PASSWORD not in cluster.log() and "BEGIN" not in cluster.log()
         if server != "kafka":
             check_start(server, directory, ca, expired)
+            check_open_listener(server, directory)
 
 
 if __name__ == "__main__":

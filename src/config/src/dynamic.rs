@@ -87,6 +87,10 @@ impl Settings {
                     Value::parse(key, value)?;
                     all.alter(name, key, value);
                 }
+                // Kafka accepts them, and without Kerberos there is nothing to apply
+                None if name.starts_with("sasl.kerberos.") => {
+                    broker_key(name).map(|key| Value::parse(key, value)).transpose()?;
+                }
                 None if broker_key(name).is_some_and(is_dynamic) => {
                     return Err(InvalidConfig::Conflict(format!(
                         "These security configs can be dynamically updated only per-listener using the listener \

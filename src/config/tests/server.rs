@@ -245,6 +245,8 @@ fn stores_of_a_listener_change_dynamically_and_secrets_are_never_shown() {
         ("listener.name.sasl_ssl.ssl.keystore.password", "hunter3"),
     ];
     assert_eq!(config.settings.check_dynamic(changes), Ok(()));
+    let kerberos = |value| config.settings.check_dynamic([("sasl.kerberos.min.time.before.relogin", value)]);
+    assert!(kerberos("58000").is_ok() && kerberos("soon").is_err());
     assert!(config.settings.check_dynamic([("ssl.keystore.location", "/new")]).is_err());
     assert!(config.settings.check_dynamic([("listener.name.sasl_ssl.ssl.client.auth", "none")]).is_err());
     let own = changes.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();

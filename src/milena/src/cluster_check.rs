@@ -7,7 +7,7 @@ use std::time::Duration;
 use milena_config::{Endpoint, ServerConfig};
 use milena_log::meta_properties::MetaProperties;
 use milena_probe::sometimes;
-use milena_rpc::{RpcClient, RpcConfig, RpcError};
+use milena_rpc::{ClientSecurity, RpcClient, RpcConfig, RpcError};
 use milena_runtime::{Lane, Runtime};
 use milena_types::ErrorCode;
 use milena_wire::messages::api_versions_request::ApiVersionsRequest;
@@ -30,6 +30,7 @@ pub(crate) async fn check(
     config: &ServerConfig,
     properties: &MetaProperties,
     own: &[milena_metalog::Endpoint],
+    security: &ClientSecurity,
 ) -> Result<(), String> {
     if config.quorum.is_own {
         return Ok(());
@@ -37,8 +38,8 @@ pub(crate) async fn check(
     let is_own = |server: &Endpoint| own.iter().any(|own| own.host == server.host && own.port == server.port);
     let mut stranger = None;
     for server in config.quorum.servers().iter().filter(|server| !is_own(server)).take(ASKED_MAX) {
-        let asked = runtime.timeout(PATIENCE, cluster_of(runtime, config, &properties.cluster_id, server));
-        match asked.await {
+        let asked = cluster_of(runtime, config, &properties.cluster_id, server, security);
+        match runtime.timeout(PATIENCE, asked).await {
             Ok(Ok(cluster)) if cluster == properties.cluster_id => return Ok(()),
             Ok(Ok(cluster)) => stranger = Some((server.clone(), cluster)),
             Ok(Err(error)) => {
@@ -62,11 +63,13 @@ async fn cluster_of(
     config: &ServerConfig,
     own: &str,
     server: &Endpoint,
+    security: &ClientSecurity,
 ) -> Result<String, RpcError> {
     let rpc = RpcConfig {
         connect_timeout: PATIENCE,
         request_timeout: PATIENCE,
         lane: Lane::Control,
+        security: security.clone(),
         ..RpcConfig::new(&format!("node-{}", config.node_id))
     };
     let client = RpcClient::connect_with(runtime, &server.host, server.port, &rpc).await?;

@@ -9,6 +9,10 @@ mod listeners;
 mod node;
 mod quorum;
 mod rules;
+mod sasl;
+mod security;
+pub mod services;
+mod tls_stores;
 
 pub use data_directory::DirectoryError;
 pub use format::{

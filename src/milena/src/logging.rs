@@ -21,7 +21,7 @@ pub fn start() {
     let filter = EnvFilter::new(format!("{AUDIT_TARGET}=info,{}", selected.as_deref().unwrap_or("warn")));
     let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(Writers).with_target(false);
     // ignore log lines that cannot be written: reporting the error would panic and end the node
-    log.log_internal_errors(false).init();
+    log.with_ansi(false).log_internal_errors(false).init();
 }
 
 /// From now on appends the audit log to the file at `path`, if there is one. A new file is readable only by its owner.

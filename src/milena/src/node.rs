@@ -2,7 +2,7 @@
 //!
 //! The steps of the start, in an order in which bad input changes nothing on the disk:
 //! 1. Open the ports, without accepting connections.
-//! 2. Check and lock the log directories.
+//! 2. Check and lock the log directories. Read the key stores and the other security settings.
 //! 3. If there are other controllers, check that they belong to the same cluster. Then format new
 //!    directories.
 //! 4. Recover the metadata log, start the controller, and accept connections from controllers and brokers.
@@ -20,15 +20,19 @@ use milena_controller::ControllerService;
 use milena_log::meta_properties::MetaProperties;
 use milena_log::{LogError, RecoveryPoints};
 use milena_metalog::{MetaLog, MetaLogError};
-use milena_rpc::{ConnectionLimits, ConnectionQuotas, Limits, RequestMemory, Server, Service};
+use milena_rpc::{
+    ClientSecurity, ConnectionLimits, ConnectionQuotas, Limits, RequestMemory, Server, Service,
+};
 use milena_runtime::sync::oneshot;
-use milena_runtime::{Lane, Runtime, select};
+use milena_runtime::{Lane, Runtime, Task, select};
+use milena_security::sasl::Credentials;
 
 use crate::cluster_check;
 use crate::controllers::{self, AnyController, OwnController};
 use crate::data_directory::{self, DirectoryError, NodeDirectories, NodeDirectory};
 use crate::listeners::{self, Listeners};
 use crate::quorum::{self, Member};
+use crate::security::{self, BrokerCredentials, NodeSecurity};
 
 /// How long the controller may take for the controlled shutdown of the broker.
 const SHUTDOWN_PATIENCE: Duration = Duration::from_secs(5);
@@ -54,6 +58,9 @@ pub enum StartError {
     /// The configuration needs a feature that is not supported.
     #[error("{0}")]
     NotYet(String),
+    /// A key store, a login or another security setting cannot be used.
+    #[error("{0}")]
+    Security(String),
     /// A log directory cannot be used.
     #[error("{0}")]
     Directory(#[from] DirectoryError),
@@ -82,20 +89,26 @@ pub struct Node {
     /// The advertised addresses of `servers`.
     advertised: Vec<Listener>,
     properties: MetaProperties,
+    pub(crate) security: NodeSecurity,
+    /// Applies dynamic changes of key stores. `None` without TLS.
+    reloading: Option<Task>,
 }
 
 impl Node {
     /// Starts a node. Returns when it accepts connections.
     pub async fn start(runtime: &Runtime, config: ServerConfig) -> Result<Node, StartError> {
         let listeners = Listeners::bind(runtime, &config).await?;
+        security::check_open_listeners(&config, &listeners)?;
         let advertised = listeners.advertised(runtime, &config).await?;
         let quotas = shared_limits(runtime, &config).await?;
         let own = advertised.controllers.iter().map(listeners::endpoint).collect::<Vec<_>>();
         // no node connects to a single controller, but voters must have an endpoint (KIP-853)
         let named = own.first().cloned().or_else(|| advertised.brokers.first().map(listeners::endpoint));
         let checked = data_directory::check_all(runtime, &config).await?;
+        let cluster_id = checked.properties().map(|properties| properties.cluster_id.as_str());
+        let security = NodeSecurity::load(runtime, &config, cluster_id).await?;
         if let Some(properties) = checked.properties().filter(|_| quorum::has_other_controllers(&config)) {
-            cluster_check::check(runtime, &config, properties, &own)
+            cluster_check::check(runtime, &config, properties, &own, &security.controller)
                 .await
                 .map_err(StartError::WrongCluster)?;
         }
@@ -105,45 +118,78 @@ impl Node {
         let metadata = loaded.iter().find(|directory| directory.role().metadata);
         let metadata = metadata.expect("without the metadata log's directory none is loaded");
         let at = (metadata.disk(), metadata.points());
-        let levels = match config.roles.controller {
-            true => controllers::initial_levels(at.0).await?,
-            false => Vec::new(),
+        let bootstrap = match config.roles.controller {
+            true => controllers::bootstrap(at.0, &config).await?,
+            false => controllers::Bootstrap::default(),
         };
-        let member = quorum::start(runtime, &config, at, &properties, own).await?;
-        let metalog = member.metalog.clone();
+        let member =
+            quorum::start(runtime, &config, at, &properties, own, security.controller.clone()).await?;
         let controller = config
             .roles
             .controller
-            .then(|| controllers::start(runtime, &member, &config, &properties, levels));
-        let way = way(runtime, &config, &member, controller.as_ref(), &advertised.controllers);
+            .then(|| controllers::start(runtime, &member, &config, &properties, bootstrap));
+        let own = (controller.as_ref(), advertised.controllers.as_slice());
+        let way = security.stores.guard(way(runtime, &config, &member, own, security.controller.clone()));
         let controllers = match &controller {
-            Some(service) => serve_controllers(runtime, &config, listeners.controllers, service),
+            Some(service) => serve_controllers(runtime, &config, listeners.controllers, service, &security),
             None => Vec::new(),
         };
-        let advertised = advertised.brokers;
-        let mut node =
-            Node { broker: None, metalog, servers: Vec::new(), controllers, advertised, properties };
-        if listeners.brokers.is_empty() {
-            return Ok(node);
+        let mut node = Node {
+            broker: None,
+            metalog: member.metalog.clone(),
+            servers: Vec::new(),
+            controllers,
+            advertised: advertised.brokers,
+            properties,
+            security,
+            reloading: None,
+        };
+        if !listeners.brokers.is_empty() {
+            let directories = LogDirectories::new(runtime, loaded, all.offline);
+            let broker = node.start_broker(runtime, &config, directories, way).await?;
+            node.serve_clients(runtime, &config, broker, listeners.brokers, quotas).await;
         }
-        let directories = LogDirectories::new(runtime, loaded, all.offline);
-        let broker_config = BrokerConfig {
-            cluster_id: node.properties.cluster_id.clone(),
-            advertised: node.advertised.clone(),
+        Ok(node)
+    }
+
+    async fn start_broker(
+        &self,
+        runtime: &Runtime,
+        config: &ServerConfig,
+        directories: LogDirectories,
+        controller: Arc<dyn ControllerPort>,
+    ) -> Result<Arc<Broker>, StartError> {
+        let config = BrokerConfig {
+            cluster_id: self.properties.cluster_id.clone(),
+            advertised: self.advertised.clone(),
             shutdown_patience: SHUTDOWN_PATIENCE,
             checkpoint_interval: config.checkpoint_interval.max(CHECKPOINT_INTERVAL_MIN),
+            inter_broker: self.security.inter_broker.clone(),
             server: config.clone(),
         };
-        let starting = start_broker(runtime, broker_config, directories, way, &node.metalog);
-        let broker = select! {
-            broker = starting => broker.map_err(StartError::Refused)?,
-            error = node.metalog.failed() => return Err(error.into()),
-        };
-        let service: Arc<dyn Service> = Arc::new(BrokerService(broker.clone()));
-        let shared = limits(&config, Lane::Data, quotas);
-        node.servers = serve(runtime, &config, listeners.brokers, &service, &shared);
-        node.broker = Some(broker);
-        Ok(node)
+        select! {
+            broker = start_in_task(runtime, config, directories, controller, &self.metalog) => {
+                broker.map_err(StartError::Refused)
+            }
+            error = self.metalog.failed() => Err(error.into()),
+        }
+    }
+
+    async fn serve_clients(
+        &mut self,
+        runtime: &Runtime,
+        config: &ServerConfig,
+        broker: Arc<Broker>,
+        bound: Vec<listeners::BoundListener>,
+        quotas: ConnectionQuotas,
+    ) {
+        self.reloading = self.security.stores.follow(&broker).await;
+        let service =
+            crate::services::with_service_principals(Arc::new(BrokerService(broker.clone())), config);
+        let credentials: Arc<dyn Credentials> = Arc::new(BrokerCredentials(broker.clone()));
+        let shared = limits(config, Lane::Data, quotas);
+        self.servers = serve(runtime, config, bound, &service, &shared, (&self.security, &credentials));
+        self.broker = Some(broker);
     }
 
     /// The address for clients, or for controllers if the node is not a broker.
@@ -204,6 +250,9 @@ impl Node {
             broker.prepare_to_stop().await;
         }
         Server::stop_all(self.servers).await;
+        if let Some(reloading) = &self.reloading {
+            reloading.abort();
+        }
         let metalog = async { self.metalog.shutdown().await.map_err(|error| error.to_string()) };
         let stopped = match self.broker {
             Some(broker) => broker.stop(metalog).await,
@@ -220,13 +269,13 @@ fn way(
     runtime: &Runtime,
     config: &ServerConfig,
     member: &Member,
-    own: Option<&Arc<ControllerService>>,
-    advertised: &[milena_config::Listener],
+    (own, advertised): (Option<&Arc<ControllerService>>, &[Listener]),
+    security: ClientSecurity,
 ) -> Arc<dyn ControllerPort> {
     match own {
         Some(own) if !member.in_company => Arc::new(OwnController::new(runtime, own.clone(), config)),
         own => {
-            let channel = controllers::channel(runtime, config, &member.metalog, own.cloned());
+            let channel = controllers::channel(runtime, config, &member.metalog, own.cloned(), security);
             if own.is_some() {
                 controllers::register((runtime, member), &channel, config, advertised);
             }
@@ -241,12 +290,13 @@ fn serve_controllers(
     config: &ServerConfig,
     bound: Vec<listeners::BoundListener>,
     service: &Arc<ControllerService>,
+    security: &NodeSecurity,
 ) -> Vec<Server> {
     // no limit per address, because several nodes may share one
     let shared = ConnectionLimits { max: config.connections.max, ..ConnectionLimits::default() };
     let quotas = ConnectionQuotas::new(runtime, shared);
     let limits = Limits { replace_idle_after: Duration::ZERO, ..limits(config, Lane::Control, quotas) };
-    serve(runtime, config, bound, &service.served(), &limits)
+    serve(runtime, config, bound, &service.served(), &limits, (security, &service.credentials()))
 }
 
 /// Starts a server with `service` on each of the listeners.
@@ -256,6 +306,7 @@ fn serve(
     bound: Vec<listeners::BoundListener>,
     service: &Arc<dyn Service>,
     limits: &Limits,
+    (security, credentials): (&NodeSecurity, &Arc<dyn Credentials>),
 ) -> Vec<Server> {
     let is_shared = bound.len() > 1;
     let serve = |bound: listeners::BoundListener| {
@@ -266,7 +317,8 @@ fn serve(
             is_protected: is_shared && name == config.inter_broker_listener_name,
             ..limits.clone()
         };
-        milena_rpc::serve(runtime, name, bound.listener, service.clone(), limits)
+        let security = security.of_listener(config, name, credentials);
+        milena_rpc::serve_secured(runtime, name, bound.listener, service.clone(), limits, security)
     };
     bound.into_iter().map(serve).collect()
 }
@@ -301,7 +353,7 @@ async fn load_one(runtime: &Runtime, directory: &NodeDirectory) -> Result<LogDir
 
 /// Starts the broker in a separate task. If the metadata log fails in the meantime, only the wait is dropped,
 /// and not the side effects of the start.
-async fn start_broker(
+async fn start_in_task(
     runtime: &Runtime,
     config: BrokerConfig,
     directories: LogDirectories,

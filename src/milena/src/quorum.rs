@@ -11,6 +11,7 @@ use milena_metalog::{
     Endpoint, MetaLog, MetaLogConfig, MetaLogError, Peers, ReplicaKey, RpcPort, RpcPortConfig,
     SnapshotConfig, Timeouts, Voter,
 };
+use milena_rpc::ClientSecurity;
 use milena_runtime::{Disk, Lane, Runtime};
 use milena_types::Uuid;
 
@@ -45,10 +46,11 @@ pub(crate) async fn start(
     (disk, points): (&Arc<dyn Disk>, &RecoveryPoints),
     properties: &MetaProperties,
     own: Vec<Endpoint>,
+    security: ClientSecurity,
 ) -> Result<Member, MetaLogError> {
     let committer = Committer::start(runtime, Lane::Control, disk.clone());
     let log_config = log_config(config, properties);
-    let port = RpcPort::new(runtime, port_config(config, &properties.cluster_id));
+    let port = RpcPort::new(runtime, port_config(config, &properties.cluster_id, security));
     if !has_other_controllers(config) {
         let metalog = MetaLog::start(runtime, disk, points, committer, log_config).await?;
         return Ok(Member { metalog, port, in_company: false });
@@ -79,8 +81,9 @@ fn log_config(config: &ServerConfig, properties: &MetaProperties) -> MetaLogConf
     }
 }
 
-fn port_config(config: &ServerConfig, cluster_id: &str) -> RpcPortConfig {
+fn port_config(config: &ServerConfig, cluster_id: &str, security: ClientSecurity) -> RpcPortConfig {
     RpcPortConfig {
+        security,
         cluster_id: cluster_id.to_owned(),
         listener: controller_listener(config),
         client_id: format!("raft-client-{}", config.node_id),

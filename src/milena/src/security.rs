@@ -1,0 +1,168 @@
+//! Turns a node's security settings into what its listeners and its own connections use. Everything is read and
+//! checked before the node starts, so that a mistake ends the start with one sentence.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use milena_broker::Broker;
+use milena_config::{ClientSecuritySettings, ServerConfig};
+use milena_rpc::{ClientSecurity, ListenerSecurity, SaslListener};
+use milena_runtime::Runtime;
+use milena_security::sasl::{Credentials, DelegationToken, SaslServer, ScramCredential, ScramMechanism};
+use milena_tls::{TlsAcceptor, TlsConnector};
+use milena_types::Uuid;
+
+use crate::StartError;
+use crate::listeners::Listeners;
+use crate::quorum::{controller_listener, has_other_controllers};
+use crate::sasl::NodeSasl;
+use crate::tls_stores::TlsStores;
+
+/// The security of a node. Without security settings it is empty.
+pub(crate) struct NodeSecurity {
+    /// For connections to other brokers.
+    pub(crate) inter_broker: ClientSecurity,
+    /// For connections to controllers.
+    pub(crate) controller: ClientSecurity,
+    pub(crate) stores: TlsStores,
+    /// By the name of the listener.
+    sasl: BTreeMap<String, SaslServer>,
+}
+
+impl NodeSecurity {
+    /// `cluster_id` is `None` before the first start of a single node.
+    pub(crate) async fn load(
+        runtime: &Runtime,
+        config: &ServerConfig,
+        cluster_id: Option<&str>,
+    ) -> Result<NodeSecurity, StartError> {
+        let settings = &config.security;
+        let has_sasl = settings.listeners.values().any(|listener| !listener.sasl.is_empty());
+        // SCRAM derives the salts of unknown users from it, so it must not be guessable
+        let seed = match cluster_id {
+            None if has_sasl => {
+                Uuid::from_entropy(runtime.entropy.next_u64(), runtime.entropy.next_u64()).to_string()
+            }
+            known => known.unwrap_or_default().to_owned(),
+        };
+        let sasl = NodeSasl::new(runtime, config, &seed).await.map_err(refused)?;
+        let mut security = NodeSecurity {
+            inter_broker: ClientSecurity::default(),
+            controller: ClientSecurity::default(),
+            stores: TlsStores::new(runtime, config),
+            sasl: BTreeMap::new(),
+        };
+        let has_peers = has_other_controllers(config);
+        let between_brokers = &config.inter_broker_listener_name;
+        for (name, listener) in &settings.listeners {
+            if let Some(tls) = listener.tls.clone() {
+                let acceptor = match has_peers && name == between_brokers {
+                    true => TlsAcceptor::load_between_nodes(runtime, tls).await,
+                    false => TlsAcceptor::load(runtime, tls).await,
+                };
+                let acceptor = acceptor.map_err(|error| of_listener(name, error))?;
+                security.stores.add_acceptor(name, listener.protocol(), acceptor);
+            }
+            if !listener.sasl.is_empty() {
+                security.sasl.insert(name.clone(), sasl.server(&listener.sasl, name).await.map_err(refused)?);
+            }
+        }
+        let to_brokers = (between_brokers.as_str(), &settings.inter_broker);
+        if has_peers {
+            security.inter_broker =
+                security.client(runtime, &sasl, to_brokers, TlsConnector::between_nodes).await?;
+            let name = controller_listener(config);
+            security.controller =
+                security.client(runtime, &sasl, (&name, &settings.controller), TlsConnector::new).await?;
+        } else {
+            // a single node connects to itself only to validate schema ids, so it starts without a login
+            let to_itself = security.client(runtime, &sasl, to_brokers, TlsConnector::pinned).await;
+            security.inter_broker = to_itself.unwrap_or_default();
+        }
+        Ok(security)
+    }
+
+    /// For connections to the listener `name` of other nodes.
+    async fn client(
+        &mut self,
+        runtime: &Runtime,
+        sasl: &NodeSasl,
+        (name, settings): (&str, &ClientSecuritySettings),
+        connector: fn(milena_config::TlsSettings) -> TlsConnector,
+    ) -> Result<ClientSecurity, StartError> {
+        let tls = settings.tls.clone().map(connector);
+        if let Some(tls) = &tls {
+            tls.load(runtime).await.map_err(|error| of_listener(name, error))?;
+            self.stores.add_connector(name, settings.protocol(), tls.clone());
+        }
+        let login = settings.sasl.as_ref().map(|settings| sasl.client(settings, name));
+        Ok(ClientSecurity::new(tls, login.transpose().map_err(refused)?))
+    }
+
+    /// How the listener `name` authenticates its clients.
+    pub(crate) fn of_listener(
+        &self,
+        config: &ServerConfig,
+        name: &str,
+        credentials: &Arc<dyn Credentials>,
+    ) -> ListenerSecurity {
+        let settings = &config.security;
+        let mechanisms = settings.listeners.get(name).into_iter().flat_map(|listener| &listener.sasl);
+        let sasl = |server: &SaslServer| SaslListener {
+            server: server.clone(),
+            credentials: credentials.clone(),
+            max_receive_bytes: settings.sasl_max_receive_size,
+            max_reauth: mechanisms.filter_map(|one| Some((one.mechanism.clone(), one.max_reauth?))).collect(),
+        };
+        ListenerSecurity {
+            tls: self.stores.acceptor(name),
+            sasl: self.sasl.get(name).map(sasl),
+            failure_delay: settings.failed_authentication_delay,
+            ..ListenerSecurity::default()
+        }
+    }
+}
+
+fn refused(error: impl ToString) -> StartError {
+    StartError::Security(error.to_string())
+}
+
+fn of_listener(name: &str, error: impl std::fmt::Display) -> StartError {
+    StartError::Security(format!("listener {name}: {error}"))
+}
+
+/// Warns of listeners that other machines can reach and use without authentication, or refuses them.
+pub(crate) fn check_open_listeners(config: &ServerConfig, bound: &Listeners) -> Result<(), StartError> {
+    let authenticates = |name| config.security.listeners.get(name).is_some_and(|one| one.authenticates());
+    let all = bound.brokers.iter().chain(&bound.controllers);
+    let reachable = all.filter(|bound| !bound.address().ip().to_canonical().is_loopback());
+    let open: Vec<String> = reachable
+        .filter(|bound| !authenticates(&bound.config.name))
+        .map(|bound| format!("{} ({})", bound.config.name, bound.address()))
+        .collect();
+    if open.is_empty() {
+        return Ok(());
+    }
+    let fact = format!("other machines can connect to {} without authentication", open.join(" and "));
+    let advice = "use SASL or ssl.client.auth=required, or listen on 127.0.0.1 (see docs/security.md)";
+    if !config.security.allows_open_listeners {
+        return Err(StartError::Security(format!(
+            "{fact}, and milena.allow.open.listeners is false: {advice}"
+        )));
+    }
+    tracing::warn!("{fact}: {advice}");
+    Ok(())
+}
+
+/// The SCRAM credentials and tokens in a broker's newest metadata.
+pub(crate) struct BrokerCredentials(pub(crate) Arc<Broker>);
+
+impl Credentials for BrokerCredentials {
+    fn scram(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
+        Credentials::scram(&self.0.snapshot_now().image, user, mechanism)
+    }
+
+    fn token(&self, id: &str) -> Option<DelegationToken> {
+        Credentials::token(&self.0.snapshot_now().image, id)
+    }
+}
