@@ -37,18 +37,25 @@ fn make_certificates(folder: &Path) {
     fs::write(folder.join("node.pem"), parts.concat()).unwrap();
 }
 
-/// The node's file, and one for each client, as Notepad would save it.
-fn write_files(folder: &Path, port: u16, registry: u16) {
+/// The node's file, and one for each client, as Notepad would save it. Returns the port for clients.
+fn write_files(folder: &Path) -> u16 {
+    let (port, controller, registry) = (free_port(), free_port(), free_port());
     let node = format!(
         "log.dirs=data
-         listeners=SASL_SSL://127.0.0.1:{port}
+         listeners=SASL_SSL://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}
+         listener.security.protocol.map=SASL_SSL:SASL_SSL,CONTROLLER:PLAINTEXT
+         controller.listener.names=CONTROLLER
          security.inter.broker.protocol=SASL_SSL
          sasl.enabled.mechanisms=SCRAM-SHA-512
+         listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config=\\
+             org.apache.kafka.common.security.scram.ScramLoginModule required username=admin password=\"admin-pw\";
          ssl.keystore.location=node.pem
+         ssl.truststore.location=ca.crt
          authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
-         super.users=User:admin
+         super.users=User:admin;User:ANONYMOUS
          group.initial.rebalance.delay.ms=0
          offsets.topic.num.partitions=1
+         offsets.topic.replication.factor=1
          http.listeners=registry://127.0.0.1:{registry}
          milena.http.ssl.keystore.location=node.pem"
     );
@@ -68,15 +75,16 @@ fn write_files(folder: &Path, port: u16, registry: u16) {
         );
         fs::write(folder.join(file), client.replace('\n', "\r\n")).unwrap();
     }
+    port
 }
 
 #[test]
 fn users_can_do_what_their_acls_allow_and_nothing_else() {
-    let (scratch, port) = (Scratch::new("security"), free_port());
+    let scratch = Scratch::new("security");
     let folder = scratch.path();
     make_certificates(folder);
-    write_files(folder, port, port + 1);
-    let format = "format --config node.properties --cluster-id c2VjdXJlZC1jbHVzdGVyIQ \
+    let port = write_files(folder);
+    let format = "format --standalone --config node.properties --cluster-id c2VjdXJlZC1jbHVzdGVyIQ \
                   --add-scram SCRAM-SHA-512=[name=admin,password=admin-pw]";
     run(milena(&[]).args(format.split(' ')), folder, "").unwrap();
     let mut server =
@@ -119,7 +127,7 @@ fn users_can_do_what_their_acls_allow_and_nothing_else() {
     assert!(listed.contains("orders-value") && !listed.contains("wages-value"), "{listed}");
 
     call("admin", "acl remove ann --topic orders --operation write", "").unwrap();
-    refused("ann", "produce orders", "refused\n", "TOPIC_AUTHORIZATION_FAILED");
+    refused("ann", "produce orders", "refused\n", "write to no topic");
     refused("ann", "schema register orders-value -", schema, "needs Write or Alter on topic orders");
     call("admin", "user delete ann", "").unwrap();
     refused("ann", "topic list", "", "Authentication failed");

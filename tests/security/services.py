@@ -240,8 +240,9 @@ def sql(site, secret):
     site.sql("bo", "SHOW QUERIES", lacks=query)
     site.sql("ops", "SHOW CONNECTORS", has="FileStreamSource")
     site.sql("admin", "DROP CONNECTOR `wrong`")
-    for arguments in ("-s", site.url("sql")), ("-r", site.url("registry")):
-        rows = site.milena("bo", "sql", "--format", "csv", "SELECT n FROM orders", *arguments)
+    # without a server, the user may not read the streams' definitions
+    for arguments in ("SELECT n FROM orders", "-s", site.url("sql")), ("SELECT n FROM shop", "-r", site.url("registry")):
+        rows = site.milena("bo", "sql", "--format", "csv", *arguments)
         check("milena sql reads as the user", rows.split() == ["N", "7"], rows)
     said = site.milena("bo", "sql", "SELECT * FROM wages", check=False)
     check("milena sql reads nothing else", "90210" not in said and "milena: " in said, said)

@@ -48,8 +48,17 @@ impl Log {
         }
     }
 
-    pub async fn exists(&self, cluster: &Cluster) -> Result<bool> {
-        Ok(cluster.topic(&self.topic).await?.is_some())
+    /// Whether the topic exists, and the client's user may know that.
+    pub async fn is_visible(&self) -> Result<bool> {
+        use milena_types::ErrorCode::{TopicAuthorizationFailed, UnknownTopicOrPartition};
+        match self.client.describe_topics(std::slice::from_ref(&self.topic)).await {
+            Err(error)
+                if matches!(error.code(), Some(UnknownTopicOrPartition | TopicAuthorizationFailed)) =>
+            {
+                Ok(false)
+            }
+            described => Ok(described.map(|_| true)?),
+        }
     }
 
     async fn setting(&self, of: Configured<'_>, name: &str) -> Result<String> {

@@ -134,6 +134,12 @@ async fn request_producer_id(inner: Arc<Inner>) {
             let reply = inner.client.any_connection().await?.call(&request).await?;
             match reply.error_code {
                 0 => Ok((ProducerId(reply.producer_id), ProducerEpoch(reply.producer_epoch))),
+                // the code names the cluster, although Write on any topic is enough
+                code if code == ErrorCode::ClusterAuthorizationFailed.code() => Err(ClientError::Api {
+                    what: "asking for a producer id".to_owned(),
+                    code: ErrorCode::ClusterAuthorizationFailed,
+                    message: Some("the ACLs let the user write to no topic".to_owned()),
+                }),
                 code => Err(ClientError::api("asking for a producer id", code)),
             }
         };

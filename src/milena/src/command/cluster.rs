@@ -190,6 +190,9 @@ async fn describe(
     let request = DescribeQuorumRequest { topics: vec![topic], ..Default::default() };
     let told = runtime.timeout(STATUS_MAX, ask(runtime, bootstrap, &request)).await;
     let told = told.map_err(|_| format!("{NO_LEADER} (no answer within {STATUS_MAX:?})"))??;
+    if told.error_code == ErrorCode::ClusterAuthorizationFailed.code() {
+        check(told.error_code, told.error_message.as_ref())?;
+    }
     let quorum = told.topics.first().and_then(|topic| topic.partitions.first()).cloned();
     let quorum = quorum.ok_or("the answer does not contain the metadata log")?;
     let leaderless = [ErrorCode::NotLeaderOrFollower, ErrorCode::RequestTimedOut].map(ErrorCode::code);

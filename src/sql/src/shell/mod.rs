@@ -70,7 +70,7 @@ impl Shell {
 
     async fn catalogue(&self) -> Result<Arc<Catalogue>> {
         match &self.local {
-            Some((cluster, log)) if log.exists(cluster).await? => log.catch_up().await,
+            Some((_, log)) if log.is_visible().await? => log.catch_up().await,
             _ => Ok(Arc::default()),
         }
     }
