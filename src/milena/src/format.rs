@@ -154,6 +154,12 @@ pub async fn format(
 ) -> Result<FormatOutcome, FormatError> {
     let Formatting { cluster_id, first: format, mut levels, users, ignore } = asked;
     let cluster_id = cluster_id.as_str();
+    // a single node has no listener for controllers, and is formatted by hand only to get its first users
+    let is_alone = config.quorum.is_own && config.advertised_controllers.is_empty() && !users.is_empty();
+    let format = match format {
+        Format::Standalone | Format::Configured if is_alone => Format::Alone,
+        other => other,
+    };
     if users.len() > MAX_USERS {
         return Err(FormatError::Request(format!("--add-scram can be given at most {MAX_USERS} times")));
     }

@@ -150,6 +150,25 @@ fn a_token_is_reused_renewed_in_time_and_kept_while_the_provider_is_down() {
 }
 
 #[test]
+fn a_login_that_gives_up_leaves_its_token_for_the_next_one() {
+    with_provider("", async |world| {
+        let client = world.client("any");
+        world.answer(200, r#"{"access_token":"first"}"#);
+        milena_runtime::select! {
+            _ = token_of(&client) => {}
+            () = std::future::ready(()) => {}
+        }
+        for _ in 0..3000 {
+            if world.requests().is_empty() {
+                world.real.sleep(Duration::from_millis(20)).await;
+            }
+        }
+        assert_eq!(world.requests().len(), 1);
+        assert_eq!((token_of(&client).await.unwrap().as_str(), world.requests().len()), ("first", 1));
+    });
+}
+
+#[test]
 fn keys_are_loaded_again_for_unknown_ids_at_a_limited_rate_and_regularly() {
     with_provider("", async |world| {
         let json =

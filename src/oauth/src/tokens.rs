@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use milena_http::encode;
-use milena_runtime::sync::Mutex;
-use milena_runtime::{BoxFuture, Runtime};
+use milena_runtime::sync::{Mutex, oneshot};
+use milena_runtime::{BoxFuture, Lane, Runtime};
 use milena_security::sasl::{ClientError, SaslClient, SettingsError, TokenSource, expiry_of_jwt};
 use milena_types::Instant;
 use serde_json::Value;
@@ -41,9 +41,9 @@ pub fn attach(runtime: &Runtime, client: SaslClient) -> Result<SaslClient, Setti
         )?,
         form: format!("grant_type=client_credentials{scope}").into(),
         refresh_factor: settings.refresh_factor,
-        last: Mutex::new(None),
     };
-    Ok(client.with_token_source(Arc::new(endpoint)))
+    Ok(client
+        .with_token_source(Arc::new(RemoteTokens { endpoint: Arc::new(endpoint), last: Arc::default() })))
 }
 
 struct TokenFile(Location);
@@ -64,8 +64,12 @@ struct TokenEndpoint {
     location: Location,
     form: Bytes,
     refresh_factor: f64,
+}
+
+struct RemoteTokens {
+    endpoint: Arc<TokenEndpoint>,
     /// Locked during a request, so that connections that start together share one token.
-    last: Mutex<Option<Issued>>,
+    last: Arc<Mutex<Option<Issued>>>,
 }
 
 struct Issued {
@@ -91,24 +95,36 @@ impl TokenEndpoint {
         let renew = now.monotonic.after(lifetime.mul_f64(self.refresh_factor));
         Ok(Issued { token: token.to_owned(), renew, expires: now.monotonic.after(lifetime) })
     }
+
+    /// Replaces `last`, or keeps it if that fails while it is still valid.
+    async fn renew(&self, last: &mut Option<Issued>) -> Result<String, ClientError> {
+        let error = match self.request().await {
+            Ok(issued) => return Ok(last.insert(issued).token.clone()),
+            Err(error) => error,
+        };
+        let now = self.runtime.clock.now();
+        let Some(issued) = last.as_mut().filter(|issued| now < issued.expires) else { return Err(error) };
+        tracing::warn!(%error, "no new token was issued; the last one stays in use until it expires");
+        issued.renew = now.after(RENEWAL_PAUSE).min(issued.expires);
+        Ok(issued.token.clone())
+    }
 }
 
-impl TokenSource for TokenEndpoint {
+impl TokenSource for RemoteTokens {
     fn token(&self) -> BoxFuture<'_, Result<String, ClientError>> {
         Box::pin(async {
-            let mut last = self.last.lock().await;
-            if let Some(issued) = last.as_ref().filter(|issued| self.runtime.clock.now() < issued.renew) {
+            let (endpoint, mut last) = (self.endpoint.clone(), self.last.clone().lock_owned().await);
+            if let Some(issued) = last.as_ref().filter(|issued| endpoint.runtime.clock.now() < issued.renew) {
                 return Ok(issued.token.clone());
             }
-            let error = match self.request().await {
-                Ok(issued) => return Ok(last.insert(issued).token.clone()),
-                Err(error) => error,
-            };
-            let now = self.runtime.clock.now();
-            let Some(issued) = last.as_mut().filter(|issued| now < issued.expires) else { return Err(error) };
-            tracing::warn!(%error, "no new token was issued; the last one stays in use until it expires");
-            issued.renew = now.after(RENEWAL_PAUSE).min(issued.expires);
-            Ok(issued.token.clone())
+            // a task, so that the next login gets the token if this one times out; voters may wait for it
+            let (sender, receiver) = oneshot::channel();
+            self.endpoint.runtime.spawn(Lane::Control, "token request", async move {
+                let _ = sender.send(endpoint.renew(&mut last).await);
+            });
+            receiver
+                .await
+                .unwrap_or_else(|_| Err(ClientError::Unavailable("the client is closing".to_owned())))
         })
     }
 }
