@@ -53,6 +53,12 @@ def normal(value, names):
         if name == "ErrorMessage":
             # Kafka prints the whole request
             result[name] = re.sub(r"^Request .* needs", "Request needs", one or "", flags=re.S) if value.get("ErrorCode") in DENIALS else ""
+        elif name == "Configs" and "NumPartitions" in value:
+            # the settings of a new topic have Milena's own keys and defaults
+            result[name] = bool(one)
+        elif name in ("AbortedTransactions", "ProtocolName") and value.get("ErrorCode") not in DENIALS:
+            # with other errors, one server has null where the other has an empty value
+            result[name] = one or None
         elif VOLATILE.fullmatch(name) and not isinstance(one, dict):
             result[name] = one not in (-1, None, b"", "")
         else:

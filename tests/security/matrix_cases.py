@@ -71,7 +71,7 @@ def produce(topics, ids, records):
 
 
 def fetch(topics, ids, **other):
-    partitions = [dict(Partition=0, PartitionMaxBytes=1000)]
+    partitions = [dict(Partition=0, CurrentLeaderEpoch=0, PartitionMaxBytes=1000)]
     return {**dict(MinBytes=1, Topics=[dict(Topic=name, TopicId=ids[name], Partitions=partitions) for name in topics]), **other}
 
 
@@ -141,7 +141,7 @@ def reading(ids):
     yield "DescribeTopicPartitions", "page", dict(ResponsePartitionLimit=1, Cursor=dict(TopicName="hidden-data"))
     yield "DescribeCluster", "", dict(IncludeClusterAuthorizedOperations=True)
     yield "Fetch", "consumer", fetch(TOPICS, ids)
-    yield "Fetch", "follower 4-14", fetch(TOPICS, ids, ReplicaId=7)
+    yield "Fetch", "follower 9-14", fetch(TOPICS, ids, ReplicaId=7)
     yield "Fetch", "follower 15+", fetch(TOPICS, ids, ReplicaState=dict(ReplicaId=7, ReplicaEpoch=1))
     yield "ListOffsets", "", dict(ReplicaId=-1, Topics=[dict(Name=name, Partitions=[dict(Timestamp=-1)]) for name in TOPICS])
     yield "OffsetForLeaderEpoch", "", dict(Topics=[dict(Topic=name, Partitions=[{}]) for name in TOPICS])
@@ -230,7 +230,7 @@ def administration(ids):
     yield "ElectLeaders", "", dict(wait, TopicPartitions=[dict(Topic=name, Partitions=[0]) for name in TOPICS])
     yield "AlterPartitionReassignments", "", dict(wait, Topics=[dict(Name=name, Partitions=[dict(Replicas=None)]) for name in TOPICS])
     yield "UnregisterBroker", "", dict(BrokerId=77)
-    yield "UpdateFeatures", "", dict(timeoutMs=30000, FeatureUpdates=[dict(Feature="no.such.feature", MaxVersionLevel=1)])
+    yield "UpdateFeatures", "", dict(timeoutMs=30000, FeatureUpdates=[dict(Feature="group.version", MaxVersionLevel=1)])
     voter = dict(ClusterId="another", VoterId=77, VoterDirectoryId=b"7" * 16)
     yield "AddRaftVoter", "", dict(wait, **voter, Listeners=[dict(Name="CONTROLLER", Host="127.0.0.1", Port=0)])
     yield "RemoveRaftVoter", "", voter

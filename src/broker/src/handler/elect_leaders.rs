@@ -28,7 +28,13 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
         .await
         .map_or(otherwise, |changed| changed.reply)
     {
-        ControllerReply::ElectLeaders(response) => Reply::of(&request, &response).ready(),
+        ControllerReply::ElectLeaders(mut response) => {
+            // version 0 has errors only for partitions
+            if request.version == 0 {
+                response.error_code = ErrorCode::None.code();
+            }
+            Reply::of(&request, &response).ready()
+        }
         _ => Reply::Close { reason: "the controller sent an unexpected reply".to_owned() }.ready(),
     }
 }

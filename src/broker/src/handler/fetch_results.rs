@@ -53,7 +53,9 @@ impl FetchResults {
     /// The answer for a partition with an error.
     pub(super) fn reject(&mut self, asked: &PartitionFetch, code: ErrorCode) -> PartitionData {
         self.errors += 1;
-        PartitionData { error_code: code.code(), ..blank(asked) }
+        // as in Kafka
+        let aborted_transactions = (code == ErrorCode::TopicAuthorizationFailed).then(Vec::new);
+        PartitionData { error_code: code.code(), aborted_transactions, ..blank(asked) }
     }
 
     /// Adds records that are sent from a file. Returns their placeholder in the response.

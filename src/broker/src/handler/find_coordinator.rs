@@ -148,7 +148,7 @@ impl View<'_> {
             SHARE if self.version >= SHARE_SINCE => self.access.check_cluster(Operation::ClusterAction),
             _ => Ok(()),
         };
-        allowed.map_err(|code| (code, denial_message(code)))?;
+        allowed.map_err(|code| (code, denial_message(code, self.version)))?;
         if !is_valid(self.key_type, key, self.version) {
             return Err((ErrorCode::InvalidRequest, INVALID));
         }
@@ -163,11 +163,13 @@ impl View<'_> {
     }
 }
 
-fn denial_message(code: ErrorCode) -> &'static str {
+/// Kafka's message, which is empty for one key of a batch.
+fn denial_message(code: ErrorCode, version: i16) -> &'static str {
     match code {
+        ErrorCode::ClusterAuthorizationFailed => "Cluster authorization failed.",
+        _ if version >= BATCHED_SINCE => "",
         ErrorCode::GroupAuthorizationFailed => "Group authorization failed.",
-        ErrorCode::TransactionalIdAuthorizationFailed => "Transactional Id authorization failed.",
-        _ => "Cluster authorization failed.",
+        _ => "Transactional Id authorization failed.",
     }
 }
 

@@ -57,6 +57,8 @@ fn adapt(version: i16, features: &[Str], mut response: UpdateFeaturesResponse) -
         error_message: response.error_message.clone(),
         ..Default::default()
     };
-    response.results = if version < ONE_OUTCOME { features.iter().map(result).collect() } else { Vec::new() };
+    let is_denied = response.error_code == ErrorCode::ClusterAuthorizationFailed.code();
+    response.results =
+        if version < ONE_OUTCOME && !is_denied { features.iter().map(result).collect() } else { Vec::new() };
     response
 }
