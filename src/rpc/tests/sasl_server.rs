@@ -177,6 +177,7 @@ fn a_login_has_a_deadline_and_a_limited_number_of_requests() {
     let (busy, slow, done) = (test.raw(), test.raw(), test.ann());
     let answered = (0..20).map_while(|_| busy.ask(3, &ApiVersionsRequest::default())).count();
     assert!(answered == 8 && busy.is_closed());
+    assert_logged(&["more than 8 requests"]);
     slow.push(&100u32.to_be_bytes());
     for _ in 0..29 {
         test.world.advance(Duration::from_secs(1));
@@ -185,6 +186,7 @@ fn a_login_has_a_deadline_and_a_limited_number_of_requests() {
     assert!(!slow.is_closed());
     test.world.advance(Duration::from_secs(1));
     assert!(slow.is_closed() && done.is_served());
+    assert_eq!(log(), [""; 0], "a connection that only checks whether the node is alive causes no warning");
 }
 
 #[test]

@@ -17,7 +17,7 @@ const TEXT_CHARS_MAX: usize = 512;
 /// Why a connection was not authenticated.
 #[derive(Debug)]
 pub(super) enum Rejection {
-    /// The connection is gone, and there is nothing to report. Health checks do this.
+    /// The connection is gone or has reached its deadline, and there is nothing to report. Health checks do this.
     Left,
     /// The client does not follow the listener's protocol.
     Protocol(String),

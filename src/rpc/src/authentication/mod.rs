@@ -112,9 +112,8 @@ impl Authenticator {
                 return Some(established);
             }
             Ok(Err(rejection)) => rejection,
-            Err(_) => {
-                Rejection::Protocol(format!("it did not authenticate within {} s", deadline.as_secs_f64()))
-            }
+            // no warning: controllers watch each broker through a connection that sends nothing
+            Err(_) => Rejection::Left,
         };
         self.audit.report(&info, &rejection).await;
         None
