@@ -92,7 +92,7 @@ enum Query {
 /// The answer to a [`Query`].
 enum QueryAnswer {
     /// The reply, and the offset from which on it is visible, if known.
-    Decided(Reply, Option<Offset>),
+    Decided(Box<Reply>, Option<Offset>),
     Forwarded(Sent),
     HighWatermark(Offset),
 }
@@ -166,7 +166,7 @@ impl Channel {
         let deadline = self.0.runtime.now().monotonic.after(patience);
         let (reply, visible_at) = match self.call(&Query::Decide(Box::new(request), client), deadline).await?
         {
-            QueryAnswer::Decided(reply, visible_at) => (reply, visible_at),
+            QueryAnswer::Decided(reply, visible_at) => (*reply, visible_at),
             QueryAnswer::Forwarded(_) | QueryAnswer::HighWatermark(_) => {
                 unreachable!("invariant broken: a decision got another answer")
             }
@@ -297,7 +297,7 @@ impl Inner {
             true => call::high_watermark(&client).await.ok(),
             false => Some(Offset::ZERO),
         };
-        Ok(QueryAnswer::Decided(reply, visible_at))
+        Ok(QueryAnswer::Decided(Box::new(reply), visible_at))
     }
 
     /// Calls the controller in this process. Dropping the future does not cancel the request.
@@ -306,7 +306,9 @@ impl Inner {
             Query::Decide(request, requester) => {
                 let answer = local.decide(Request::clone(request), requester.clone()).await;
                 answer
-                    .map(|CommittedReply { reply, visible_at }| QueryAnswer::Decided(reply, Some(visible_at)))
+                    .map(|CommittedReply { reply, visible_at }| {
+                        QueryAnswer::Decided(Box::new(reply), Some(visible_at))
+                    })
                     .map_err(|_| CallError::NotController)
             }
             Query::Forward(request) => match local.outcome(request.clone()).await {

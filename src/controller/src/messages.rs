@@ -7,7 +7,7 @@ use milena_security::acl::Operation;
 use milena_types::ErrorCode;
 use milena_wire::messages::delete_topics_response::DeleteTopicsResponse;
 use milena_wire::messages::update_features_response::UpdateFeaturesResponse;
-use milena_wire::{ApiKey, DecodeError};
+use milena_wire::{ApiKey, DecodeError, Str};
 
 /// Whether brokers forward this API for clients, in an Envelope (KIP-590): all that the controller decides,
 /// except those of nodes.
@@ -54,7 +54,13 @@ pub(crate) fn encode(ticket: Ticket, reply: Reply) -> Sent {
         Reply::AlterConfigs(response) => Sent::of(ticket, &response),
         Reply::ReplaceConfigs(response) => Sent::of(ticket, &response),
         Reply::CreatePartitions(response) => Sent::of(ticket, &response),
-        Reply::ElectLeaders(response) => Sent::of(ticket, &response),
+        Reply::ElectLeaders(mut response) => {
+            // version 0 has errors only for partitions
+            if ticket.version == 0 {
+                response.error_code = ErrorCode::None.code();
+            }
+            Sent::of(ticket, &response)
+        }
         Reply::UnregisterBroker(response) => Sent::of(ticket, &response),
         Reply::UnregisterController(response) => Sent::of(ticket, &response),
         Reply::UpdateFeatures(response) => Sent::of(ticket, &without_results(ticket.version, response)),
@@ -70,7 +76,14 @@ pub(crate) fn encode(ticket: Ticket, reply: Reply) -> Sent {
         Reply::DeleteAcls(response) => Sent::of(ticket, &response),
         Reply::AlterClientQuotas(response) => Sent::of(ticket, &response),
         Reply::AlterScramCredentials(response) => Sent::of(ticket, &response),
-        Reply::CreateToken(response) => Sent::of(ticket, &response),
+        Reply::CreateToken(mut response) => {
+            // the requester is new in version 3
+            if ticket.version < 3 {
+                response.token_requester_principal_type = Str::new();
+                response.token_requester_principal_name = Str::new();
+            }
+            Sent::of(ticket, &response)
+        }
         Reply::RenewToken(response) => Sent::of(ticket, &response),
         Reply::ExpireToken(response) => Sent::of(ticket, &response),
     }
@@ -92,4 +105,23 @@ fn with_old_errors(version: i16, mut response: DeleteTopicsResponse) -> DeleteTo
         }
     }
     response
+}
+
+#[cfg(test)]
+mod tests {
+    use milena_metadata::ApiError;
+
+    use super::*;
+
+    #[test]
+    fn errors_with_newer_fields_can_be_sent_in_every_version() {
+        let error = ApiError::new(ErrorCode::ClusterAuthorizationFailed, "denied");
+        for request in [Request::ElectLeaders(Default::default()), Request::CreateToken(Default::default())] {
+            for version in request.key().versions() {
+                let ticket = Ticket { key: request.key(), version, correlation_id: 1 };
+                let sent = encode(ticket, request.error_reply(&error));
+                assert!(matches!(sent, Sent::Send(_)), "{request:?} in version {version}");
+            }
+        }
+    }
 }

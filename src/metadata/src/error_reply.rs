@@ -9,7 +9,10 @@ use milena_wire::messages::alter_client_quotas_request::AlterClientQuotasRequest
 use milena_wire::messages::alter_client_quotas_response::AlterClientQuotasResponse;
 use milena_wire::messages::alter_configs_request::AlterConfigsRequest;
 use milena_wire::messages::alter_configs_response::AlterConfigsResponse;
-use milena_wire::messages::alter_partition_reassignments_response::AlterPartitionReassignmentsResponse;
+use milena_wire::messages::alter_partition_reassignments_request::AlterPartitionReassignmentsRequest;
+use milena_wire::messages::alter_partition_reassignments_response::{
+    AlterPartitionReassignmentsResponse, ReassignablePartitionResponse, ReassignableTopicResponse,
+};
 use milena_wire::messages::alter_partition_response::AlterPartitionResponse;
 use milena_wire::messages::alter_user_scram_credentials_request::AlterUserScramCredentialsRequest;
 use milena_wire::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResponse;
@@ -83,8 +86,8 @@ impl Request {
                 reply!(CreatePartitions, CreatePartitionsResponse { results: results.collect() })
             }
             Request::UpdateFeatures(request) => Reply::UpdateFeatures(features_updated(request, Some(error))),
-            Request::AlterReassignments(_) => {
-                reply!(AlterReassignments, AlterPartitionReassignmentsResponse { error_code, error_message })
+            Request::AlterReassignments(request) => {
+                Reply::AlterReassignments(reassignments_error(request, error))
             }
             Request::ListReassignments(_) => {
                 reply!(ListReassignments, ListPartitionReassignmentsResponse { error_code, error_message })
@@ -144,6 +147,26 @@ fn scram_error(
 fn create_token_error(error: &ApiError) -> CreateDelegationTokenResponse {
     let unknown = Principal::anonymous();
     CreateDelegationTokenResponse { error_code: error.code.code(), ..token_response(&unknown, &unknown) }
+}
+
+fn reassignments_error(
+    request: &AlterPartitionReassignmentsRequest,
+    error: &ApiError,
+) -> AlterPartitionReassignmentsResponse {
+    let (error_code, error_message) = (error.code.code(), error.text());
+    let failed = |partition_index| ReassignablePartitionResponse {
+        partition_index,
+        error_code,
+        error_message: error_message.clone(),
+        ..Default::default()
+    };
+    let responses = request.topics.iter().map(|topic| ReassignableTopicResponse {
+        name: topic.name.detached(),
+        partitions: topic.partitions.iter().map(|partition| failed(partition.partition_index)).collect(),
+        ..Default::default()
+    });
+    let responses = responses.collect();
+    AlterPartitionReassignmentsResponse { error_code, error_message, responses, ..Default::default() }
 }
 
 /// Version 0 has errors only for partitions.

@@ -48,9 +48,12 @@ pub fn cluster_operation(key: ApiKey) -> Option<Operation> {
 /// Checks the [`cluster_operation`] of an API.
 pub fn check_api(access: &Access, key: ApiKey) -> Result<(), ApiError> {
     let Some(operation) = cluster_operation(key) else { return Ok(()) };
-    access.check_cluster(operation).map_err(|code| {
-        let operation = constant_name(operation.name());
-        ApiError::new(code, format!("Request {} needs {operation} permission.", key.name()))
+    access.check_cluster(operation).map_err(|code| match key {
+        ApiKey::AddRaftVoter | ApiKey::RemoveRaftVoter | ApiKey::AlterClientQuotas => denied(code),
+        _ => {
+            let operation = constant_name(operation.name());
+            ApiError::new(code, format!("Request {} needs {operation} permission.", key.name()))
+        }
     })
 }
 

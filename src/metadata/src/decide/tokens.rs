@@ -235,7 +235,11 @@ fn removal(token: &DelegationToken) -> MetadataRecord {
 fn result(changed: Result<(MetadataRecord, Timestamp), ErrorCode>) -> (Decision, i16, i64) {
     match changed {
         Ok((record, expires)) => (Decision::of(vec![record]), ErrorCode::None.code(), expires.get()),
-        Err(code) => (Decision::nothing(), code.code(), Timestamp::NONE.get()),
+        // Kafka has -1 only for this error
+        Err(code @ ErrorCode::DelegationTokenRequestNotAllowed) => {
+            (Decision::nothing(), code.code(), Timestamp::NONE.get())
+        }
+        Err(code) => (Decision::nothing(), code.code(), 0),
     }
 }
 

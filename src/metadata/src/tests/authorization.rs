@@ -124,8 +124,7 @@ fn changes_of_the_cluster_need_permission_on_it() {
         let quotas = vec![quota(&[("user", None)], &[("request_percentage", Some(5.0))])];
         [
             world.beat(heartbeat).error_code == code(CLUSTER_DENIED),
-            world.alter_quotas(quotas, false)
-                == ["Request AlterClientQuotas needs ALTER_CONFIGS permission."],
+            world.alter_quotas(quotas, false) == ["Cluster authorization failed."],
             world.alter_users(vec![], vec![upsertion("eve", 1, 4096)]) == [CLUSTER_DENIED],
             world.create_acls(vec![allow("eve", Operation::All, ResourceType::Topic, "*")])
                 == [CLUSTER_DENIED],
