@@ -137,6 +137,11 @@ const SECTIONS: &[Section] = &[
         command: &["tests/registry/serializers/run.py"],
     },
     Section {
+        name: "security-seeds",
+        shows: "failing brokers follow every change of users, ACLs and quotas, and throttle no client for ever",
+        command: &["cargo", "campaign", "security", "--seeds", "500"],
+    },
+    Section {
         name: "connect-seeds",
         shows: "three Connect workers on failing brokers lose no record, and an exactly-once source repeats none",
         command: &["cargo", "campaign", "connect", "--seeds", "300"],
@@ -150,6 +155,11 @@ const SECTIONS: &[Section] = &[
         name: "seeds",
         shows: "1,000 seeds pass, and reach the expected events often enough",
         command: &["cargo", "campaign", "run", "--seeds", "1000", "--floors"],
+    },
+    Section {
+        name: "sweeps",
+        shows: "in the simulator, each disk fault has the effect in its table, log directories fail alone, and only dead brokers are fenced",
+        command: &["cargo", "test", "--workspace", "--test=disk_faults", "--test=fencing", "--test=log_directories"],
     },
     Section {
         name: "double-run",
