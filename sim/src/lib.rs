@@ -32,6 +32,7 @@ mod port;
 pub mod registry;
 mod run;
 pub mod scenario;
+pub mod security;
 pub mod shrink;
 pub mod streams;
 mod task;

@@ -68,3 +68,24 @@ fn connect_workers_lose_and_repeat_nothing_under_faults() {
         assert!(runs.iter().filter_map(|run| run.get(event)).sum::<u64>() >= least, "{event}: {runs:?}");
     }
 }
+
+#[test]
+fn brokers_follow_changes_of_users_acls_and_quotas_under_faults() {
+    use milena_sim::security;
+    let twice = double_run(0, security::LIMIT, security::run_phases);
+    let mut runs = vec![twice.unwrap_or_else(|difference| panic!("{difference}")).expect()];
+    runs.extend((1..4).map(|seed| security::execute(seed).expect()));
+    for event in [
+        "revoked on an open connection",
+        "produced",
+        "committed",
+        "deleted users refused",
+        "produce throttled",
+        "fetches withheld",
+        "oversized fetches served",
+        "requests held back",
+        "broker faults",
+    ] {
+        assert!(runs.iter().any(|run| run.contains_key(event)), "{event}: {runs:?}");
+    }
+}

@@ -1,9 +1,16 @@
-//! `sim registry`, `sim connect` and `sim streams`: run seeds of a companion, one after the other.
+//! `sim registry`, `sim connect`, `sim streams` and `sim security`: run seeds of such a world, one after the other.
+
+use std::time::Duration;
 
 use clap::Args;
+use tracing::Level;
 
-use crate::RunResult;
+use crate::campaign::keep_logs;
 use crate::registry::Counts;
+use crate::{Data, Options, World, run_with};
+
+/// The kinds of events that `--log` prints beside the logs.
+const SHOWN: [&str; 8] = ["boot", "kill", "power-loss", "pause", "resume", "reset-both", "link", "op"];
 
 #[derive(Args)]
 pub(super) struct Seeds {
@@ -13,13 +20,28 @@ pub(super) struct Seeds {
     /// The first seed
     #[arg(long, default_value_t = 0)]
     from: u64,
+    /// Print the faults of each seed, and what its nodes log at this level: warn, info or debug
+    #[arg(long, value_name = "LEVEL")]
+    log: Option<Level>,
 }
 
 /// Returns whether all seeds passed.
-pub(super) fn run(asked: &Seeds, execute: fn(u64) -> RunResult<Counts>) -> bool {
-    let (mut sum, mut failed) = (Counts::new(), 0_u64);
+pub(super) fn run<F>(asked: &Seeds, limit: Duration, phases: fn(World) -> F) -> bool
+where
+    F: Future<Output = Counts> + 'static,
+{
+    let (mut sum, mut failed, log) = (Counts::new(), 0_u64, asked.log);
     for seed in (0..asked.seeds).map(|number| asked.from.wrapping_add(number)) {
-        let result = execute(seed);
+        let options = Options { record: log.is_some(), ..Options::new(seed, limit) };
+        let result = run_with(options, move |world| async move {
+            let _kept = log.map(|level| keep_logs(&world, level));
+            phases(world).await
+        });
+        for event in &result.trace {
+            if matches!(event.data, Data::Logged(_)) || SHOWN.contains(&event.kind) {
+                say!("{event}");
+            }
+        }
         if let Some(failure) = result.failure {
             failed += 1;
             say!("seed {seed}: {failure}");

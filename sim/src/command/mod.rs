@@ -22,6 +22,8 @@ use std::process::{Command as Process, ExitCode};
 
 use clap::{Parser, Subcommand};
 
+use crate::{connect, registry, security, streams};
+
 const EXAMPLES: &str = "\
 Examples:
   cargo sim run --seeds 1000              a thousand seeds, on all cores
@@ -52,6 +54,8 @@ enum Command {
     Connect(companion::Seeds),
     /// Run seeds of a Streams application whose instances and brokers fail
     Streams(companion::Seeds),
+    /// Run seeds of failing brokers whose users, ACLs and quotas change
+    Security(companion::Seeds),
     /// Run new seeds for a given time
     Hunt(hunt::Hunt),
     /// Run one plan again and show what happened
@@ -78,9 +82,10 @@ type Problem = Box<dyn std::error::Error>;
 pub fn main() -> ExitCode {
     let done = match Cli::parse().command {
         Command::Run(run) => run::run(&run),
-        Command::Registry(seeds) => Ok(companion::run(&seeds, crate::registry::execute)),
-        Command::Connect(seeds) => Ok(companion::run(&seeds, crate::connect::execute)),
-        Command::Streams(seeds) => Ok(companion::run(&seeds, crate::streams::execute)),
+        Command::Registry(seeds) => Ok(companion::run(&seeds, registry::LIMIT, registry::run_phases)),
+        Command::Connect(seeds) => Ok(companion::run(&seeds, connect::LIMIT, connect::run_phases)),
+        Command::Streams(seeds) => Ok(companion::run(&seeds, streams::LIMIT, streams::run_phases)),
+        Command::Security(seeds) => Ok(companion::run(&seeds, security::LIMIT, security::run_phases)),
         Command::Hunt(hunt) => hunt::hunt(&hunt),
         Command::Shrink(shrink) => shrink::shrink(&shrink),
         Command::Worker => crate::campaign::serve().map(|()| true).map_err(Problem::from),

@@ -119,6 +119,18 @@ impl MetadataReader {
         look(&self.lock().image)
     }
 
+    /// The offset after the last batch that any process has read.
+    pub(crate) fn end(&self) -> Offset {
+        self.lock().batches.values().next_back().map_or(Offset::ZERO, |(last, _)| last.next())
+    }
+
+    /// All records that any process has read, in order.
+    pub(crate) fn records(&self) -> Vec<(Offset, MetadataRecord)> {
+        let told = self.lock();
+        let batches = told.batches.iter();
+        batches.flat_map(|(base, (_, records))| (base.get()..).map(Offset).zip(records.clone())).collect()
+    }
+
     /// Adds the counts of this reader.
     pub(super) fn counts(&self, counts: Counts) -> Counts {
         let reported = self.lock();

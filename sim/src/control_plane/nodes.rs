@@ -1,14 +1,15 @@
 //! The nodes and their supervisor, which restarts every node that is down, as systemd would. No node may end by
 //! itself, since no fault here is a reason for it.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use milena::{Format, Formatting, InitialController};
+use milena_broker::Broker;
 use milena_config::{Endpoint, ServerConfig, parse_properties};
 use milena_runtime::sync::Notify;
 use milena_runtime::{Runtime, select};
-use milena_types::{NodeId, Uuid};
+use milena_types::{NodeId, Offset, Uuid};
 
 use super::metadata_reader::MetadataReader;
 use super::oracles::Oracles;
@@ -159,6 +160,16 @@ struct State {
     /// The process that serves now.
     serves: Option<(u64, Arc<Notify>)>,
     last_end: Option<String>,
+    /// The end of the committed metadata when the last process started.
+    committed_at_start: Offset,
+    broker: Weak<Broker>,
+}
+
+impl State {
+    /// The end of the metadata that the broker shows; zero if it does not run.
+    fn shown(&self) -> Offset {
+        self.broker.upgrade().map_or(Offset::ZERO, |broker| broker.snapshot_now().image.next_offset())
+    }
 }
 
 impl Nodes {
@@ -201,6 +212,30 @@ impl Nodes {
         (0..self.count()).filter(|index| self.shape.is_broker(*index)).map(host).collect()
     }
 
+    fn state_of(&self, name: &str) -> State {
+        let index = (0..self.count()).position(|index| host(index) == name).expect("the host of a node");
+        self.lock()[index].clone()
+    }
+
+    /// Whether the node at `host` does not serve, and has started or will start within a second.
+    pub(crate) fn is_starting(&self, host: &str) -> bool {
+        let state = self.state_of(host);
+        state.serves.is_none() && state.down_until <= self.world.now() + Duration::from_secs(1)
+    }
+
+    /// The end of the metadata by which the broker at `host` must decide from now on: what it shows, and at least
+    /// what was committed before it started.
+    pub(crate) fn known_by(&self, host: &str) -> Offset {
+        let state = self.state_of(host);
+        state.shown().max(state.committed_at_start)
+    }
+
+    /// The end of the newest metadata that any node has read.
+    pub(crate) fn known_by_any(&self) -> Offset {
+        let state = self.lock().clone();
+        state.iter().map(State::shown).fold(self.metadata_reader.end(), Offset::max)
+    }
+
     /// Keeps all nodes running from now on.
     pub(crate) fn supervise(&self) {
         let (oracles, world) = (self.oracles.clone(), self.world.clone());
@@ -221,6 +256,7 @@ impl Nodes {
 
     fn boot(&self, index: u16) {
         self.lock()[usize::from(index)].serves = None;
+        self.lock()[usize::from(index)].committed_at_start = self.metadata_reader.end();
         let settings = parse_properties(&self.shape.properties(index), "shape").expect("they are properties");
         let (config, _) = ServerConfig::new(settings).expect("a node takes them");
         let nodes = self.clone();
@@ -250,6 +286,7 @@ impl Nodes {
             (host(index), incarnation),
             report,
         );
+        self.lock()[usize::from(index)].broker = node.broker().map(Arc::downgrade).unwrap_or_default();
         let stop = Arc::new(Notify::new());
         self.lock()[usize::from(index)].serves = Some((incarnation, stop.clone()));
         self.world.note("serves", format!("{} {incarnation}", host(index)));
