@@ -1,0 +1,10 @@
+//! Security rules, pure: principals, SASL exchanges, ACL decisions and quotas.
+
+pub mod acl;
+mod principal;
+pub mod quota;
+pub mod sasl;
+mod shared_map;
+
+pub use principal::{Identity, InvalidPrincipal, Principal};
+pub use shared_map::{Entries, SharedMap};
