@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use milena_rpc::{Limits, ListenerSecurity, RpcError};
+use milena_runtime::io::AsyncWriteExt;
 use milena_wire::Records;
 use milena_wire::messages::metadata_request::MetadataRequest;
 use milena_wire::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
@@ -121,6 +122,22 @@ fn the_wrong_protocol_for_a_port_is_named_on_both_sides() {
     );
     let error = sasl.metadata(&sasl.client("localhost", &[]).unwrap()).unwrap_err();
     assert!(error.to_string().contains("if this port requires SASL"), "{error}");
+}
+
+#[test]
+fn a_failed_handshake_keeps_its_socket_for_the_delay() {
+    let test = with_tls(&[], false);
+    let runtime = test.world.runtime();
+    let written = test.world.run(async move {
+        let mut connection = runtime.network.connect("localhost", PORT).await.unwrap();
+        let mut written = Vec::new();
+        for _ in 0..3 {
+            written.push(connection.write.write_all(b"no TLS record").await.is_ok());
+            runtime.sleep(Duration::from_millis(60)).await;
+        }
+        written
+    });
+    assert_eq!(written, [true, true, false]);
 }
 
 #[test]

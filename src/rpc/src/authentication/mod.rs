@@ -3,6 +3,7 @@
 
 mod audit;
 mod frames;
+mod lingering;
 mod login;
 mod session;
 
@@ -36,7 +37,8 @@ pub struct ListenerSecurity {
     pub tls: Option<TlsAcceptor>,
     /// Set for `SASL_PLAINTEXT` and `SASL_SSL`. The principal then comes from SASL, even with a client certificate.
     pub sasl: Option<SaslListener>,
-    /// The pause before a failed SASL login is answered: Kafka's `connection.failed.authentication.delay.ms`.
+    /// The pause before a failed SASL login is answered, or a failed TLS handshake is closed:
+    /// Kafka's `connection.failed.authentication.delay.ms`.
     pub failure_delay: Duration,
     /// A connection whose client has not authenticated within this time is closed.
     pub deadline: Duration,
@@ -127,7 +129,7 @@ impl Authenticator {
     ) -> Result<Established, Rejection> {
         let mut info = unauthenticated.with_identity(Identity::anonymous());
         if let Some(tls) = &self.security.tls {
-            connection = self.accept_tls(tls, connection).await?;
+            connection = self.accept_tls(tls, connection, unauthenticated).await?;
             info.security.tls_identity = connection.security.tls_identity.clone();
         }
         let mut session = None;
@@ -143,16 +145,26 @@ impl Authenticator {
         Ok(Established { read: connection.read, write: connection.write, info: Arc::new(info), session })
     }
 
-    async fn accept_tls(&self, tls: &TlsAcceptor, connection: Connection) -> Result<Connection, Rejection> {
+    async fn accept_tls(
+        &self,
+        tls: &TlsAcceptor,
+        connection: Connection,
+        info: &ConnectionInfo,
+    ) -> Result<Connection, Rejection> {
         let acceptor = tls.clone();
-        self.compute(async move { acceptor.accept(connection).await }).await.map_err(|error| match error {
-            HandshakeError::Io(_) => Rejection::Left,
-            HandshakeError::NotTls => Rejection::Protocol(
+        let (connection, _keeper) = lingering::keep_open(connection);
+        let rejection = match self.compute(async move { acceptor.accept(connection).await }).await {
+            Ok(connection) => return Ok(connection),
+            Err(HandshakeError::Io(_)) => return Err(Rejection::Left),
+            Err(HandshakeError::NotTls) => Rejection::Protocol(
                 "the client does not use TLS, but this listener does: check its security.protocol and the port"
                     .to_owned(),
             ),
-            HandshakeError::Refused(reason) => Rejection::of_tls(&reason),
-        })
+            Err(HandshakeError::Refused(reason)) => Rejection::of_tls(&reason),
+        };
+        self.audit.report(info, &rejection).await;
+        self.runtime.sleep(self.security.failure_delay).await;
+        Err(Rejection::Left)
     }
 
     async fn log_in(
