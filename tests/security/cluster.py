@@ -43,7 +43,7 @@ class Journey:
         listeners = {"BROKERS": "SASL_SSL", "CLIENT": "SASL_SSL", "CONTROLLER": "SSL"}
         self.cluster = Cluster(binary, directory, listeners, self.settings, nodes=3, scram=scram)
         admin = {"security.protocol": "SASL_SSL", "sasl.mechanism": MECHANISM, "sasl.jaas.config": jaas(MECHANISM, "admin", USERS["admin"])}
-        self.admin = write_properties(f"{directory}/admin.properties", {**admin, "ssl.truststore.type": "PEM", "ssl.truststore.location": self.both})
+        self.admin = write_properties(f"{directory}/admin.properties", {**admin, "socket.connection.setup.timeout.ms": 30000, "ssl.truststore.type": "PEM", "ssl.truststore.location": self.both})
 
     def store(self, node):
         return f"{self.directory}/node-{node}.jks"
@@ -123,9 +123,9 @@ class Journey:
 
             def write():
                 nonlocal count
-                while not done.wait(0.1):
-                    producer.stdin.write("".join(f"{number:0>199}\n" for number in range(count, count + 50)))
-                    count += 50
+                while not done.wait(1):
+                    producer.stdin.write("".join(f"{number:0>199}\n" for number in range(count, count + 200)))
+                    count += 200
                 producer.stdin.close()
 
             writer = threading.Thread(target=write)

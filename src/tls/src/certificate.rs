@@ -104,6 +104,16 @@ impl<'a> Certificate<'a> {
         })
     }
 
+    /// Whether this CA may sign only for some names.
+    pub(crate) fn constrains_names(&self) -> bool {
+        !matches!(self.x509.name_constraints(), Ok(None))
+    }
+
+    /// Whether it signs others when it is in a trust store. A root of version 1 cannot say that it is a CA.
+    pub(crate) fn is_anchor(&self) -> bool {
+        self.is_ca() || (self.is_version_1() && self.names_issuer(self))
+    }
+
     pub(crate) fn check_validity(&self, now: UnixTime) -> Result<(), TlsError> {
         let validity = self.x509.validity();
         let now = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);

@@ -2,11 +2,15 @@
 
 use std::future::poll_fn;
 
+use milena_runtime::io::AsyncWriteExt;
 use milena_runtime::{Connection, ConnectionSecurity, Runtime, SecurityProtocol, io};
 
 use crate::HandshakeError;
 use crate::certificate::Certificate;
 use crate::stream::{self, Incoming};
+
+/// The record of TLS 1.2 with the fatal alert that Java sends to a client without a certificate.
+const BAD_CERTIFICATE: [u8; 7] = [21, 3, 3, 0, 2, 2, 42];
 
 /// Runs the handshake of `tls` on `connection`, and returns the encrypted connection.
 pub(crate) async fn handshake(
@@ -25,6 +29,17 @@ pub(crate) async fn handshake(
             return Err(closed(&tls).into());
         }
         if let Err(error) = incoming.feed(&mut tls) {
+            let is_old = tls.protocol_version() == Some(rustls::ProtocolVersion::TLSv1_2);
+            if is_old
+                && matches!(
+                    (&tls, &error),
+                    (rustls::Connection::Server(_), rustls::Error::NoCertificatesPresented)
+                )
+            {
+                // rustls would send certificate_required, which TLS 1.2 does not have
+                let _ = write.write_all(&BAD_CERTIFICATE).await;
+                return Err(error.into());
+            }
             // the alert tells the other side why; the first error matters more than one in sending it
             let _ = poll_fn(|cx| stream::poll_send(&mut tls, &mut *write, cx)).await;
             return Err(error.into());

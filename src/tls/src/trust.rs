@@ -22,8 +22,8 @@ const INTERMEDIATES_MAX: usize = 10;
 pub(crate) struct Trust {
     /// Each of these is trusted itself.
     certificates: Vec<CertificateDer<'static>>,
-    /// Those that may vouch for others: CAs, and certificates of version 1, which cannot say it. Otherwise a client
-    /// whose self-signed certificate is trusted could give itself any name.
+    /// Those that may vouch for others. If all did, a client whose own certificate is trusted could give itself any
+    /// name.
     anchors: Vec<CertificateDer<'static>>,
     roots: Arc<RootCertStore>,
     /// `None` without anchors.
@@ -35,7 +35,7 @@ pub(crate) struct Trust {
 impl Trust {
     pub(crate) fn new(certificates: Vec<CertificateDer<'static>>, provider: &Arc<CryptoProvider>) -> Trust {
         let vouches = |der: &&CertificateDer<'_>| {
-            Certificate::parse(der).is_ok_and(|certificate| certificate.is_ca() || certificate.is_version_1())
+            Certificate::parse(der).is_ok_and(|certificate| certificate.is_anchor())
         };
         let anchors: Vec<_> = certificates.iter().filter(vouches).cloned().collect();
         let mut roots = RootCertStore::empty();
@@ -97,6 +97,23 @@ impl Trust {
         if is_trusted { Ok(()) } else { Err(self.explain(&leaf)) }
     }
 
+    /// Whether a CA above `leaf` may have name constraints.
+    pub(crate) fn may_constrain_names(
+        &self,
+        leaf: &Certificate<'_>,
+        intermediates: &[CertificateDer<'_>],
+    ) -> bool {
+        let between = parsed(intermediates);
+        let is_above =
+            |anchor: &&Certificate<'_>| between.iter().chain([leaf]).any(|one| one.names_issuer(anchor));
+        between.len() < intermediates.len()
+            || parsed(&self.anchors)
+                .iter()
+                .filter(is_above)
+                .chain(&between)
+                .any(Certificate::constrains_names)
+    }
+
     fn ask_webpki(
         &self,
         der: &CertificateDer<'_>,
@@ -131,7 +148,7 @@ impl Trust {
             _ if leaf.names_issuer(leaf) => "is self-signed and not in the trust store".to_owned(),
             _ if !is_supported => "is signed with an unsupported algorithm, such as SHA-1 or DSA".to_owned(),
             None => format!("is issued by {issuer}, which does not lead to a CA in the trust store"),
-            Some(trusted) if !trusted.is_ca() && !trusted.is_version_1() => {
+            Some(trusted) if !trusted.is_anchor() => {
                 format!(
                     "is issued by {issuer}, which is in the trust store but lacks basicConstraints=CA:TRUE"
                 )

@@ -56,7 +56,9 @@ impl ServerCertVerifier for OfServers {
     ) -> Result<ServerCertVerified, Error> {
         self.trust.verify(leaf, intermediates, Purpose::Server, now).map_err(invalid)?;
         if self.checks_host_name {
-            check_host(&Certificate::parse(leaf).map_err(invalid)?, host).map_err(invalid)?;
+            let leaf = Certificate::parse(leaf).map_err(invalid)?;
+            check_host(&leaf, host, || self.trust.may_constrain_names(&leaf, intermediates))
+                .map_err(invalid)?;
         }
         Ok(ServerCertVerified::assertion())
     }
@@ -126,14 +128,19 @@ impl ClientCertVerifier for OfClients {
     }
 }
 
-/// As in Java, the common name counts only for a certificate without DNS names, and never for an address.
-fn check_host(leaf: &Certificate<'_>, host: &ServerName<'_>) -> Result<(), TlsError> {
+/// As in Java, the common name counts only for a certificate without DNS names, and never for an address. Nor does
+/// it count under name constraints, because webpki applies them only to alternative names.
+fn check_host(
+    leaf: &Certificate<'_>,
+    host: &ServerName<'_>,
+    is_constrained: impl FnOnce() -> bool,
+) -> Result<(), TlsError> {
     let host = match host {
         ServerName::IpAddress(address) => HostName::Ip((*address).into()),
         name => HostName::Dns(name.to_str().into_owned()),
     };
     let mut known = leaf.alternative_names();
-    if !known.iter().any(|name| matches!(name, HostName::Dns(_))) {
+    if !known.iter().any(|name| matches!(name, HostName::Dns(_))) && !is_constrained() {
         known.extend(leaf.common_name().map(HostName::Dns));
     }
     if known.iter().any(|name| name.covers(&host)) {

@@ -78,6 +78,9 @@ fn a_trusted_leaf_vouches_only_for_itself() {
             world.issue("admin", "/CN=admin", "ann", extensions);
             assert_refused(world.client_name("admin", "ann.crt").await, "lacks basicConstraints=CA:TRUE");
         }
+        world.issue("bob", "/CN=bob", "ca", "");
+        world.issue("admin", "/CN=admin", "bob", LOCALHOST);
+        assert_refused(world.client_name("admin", "bob.crt").await, "lacks basicConstraints=CA:TRUE");
     });
 }
 
@@ -148,6 +151,9 @@ fn a_client_without_a_certificate_is_refused_only_where_one_is_required() {
         let [server, client] = with("required").await;
         assert_refused(server.map(drop).map_err(|error| error.to_string()), "showed no certificate");
         assert_eq!(client.unwrap().read.read_u8().await.unwrap_err().kind(), ErrorKind::PermissionDenied);
+        let acceptor = world.acceptor(&format!("{MUTUAL}; truststore.location=ca.crt")).await.unwrap();
+        let old = "truststore.location=ca.crt; enabled.protocols=TLSv1.2";
+        assert_refused(world.server_name(&acceptor, old, "localhost").await, "(BadCertificate)");
         assert_refused(world.acceptor(MUTUAL).await, "needs ssl.truststore.location");
     });
 }
@@ -170,6 +176,31 @@ fn host_names_are_checked_as_in_java() {
             assert_eq!(seen.is_ok(), is_accepted, "{extensions} {host}: {seen:?}");
             let unchecked = "truststore.location=ca.crt; endpoint.identification.algorithm=";
             assert_eq!(world.server_name(&acceptor, unchecked, host).await.as_deref(), Ok("CN=kafka"));
+        }
+    });
+}
+
+#[test]
+fn the_common_name_does_not_escape_name_constraints() {
+    in_world(async |world| {
+        world.issue(
+            "fenced",
+            "/CN=fenced",
+            "ca",
+            &format!("{CA}\nnameConstraints=critical,permitted;DNS:a.example"),
+        );
+        for (extensions, host, is_accepted) in [
+            ("subjectKeyIdentifier=hash", "kafka", false),
+            ("subjectAltName=DNS:b.a.example", "b.a.example", true),
+        ] {
+            world.issue("named", "/CN=kafka", "fenced", extensions);
+            world.join("chain", &["named.pem", "fenced.crt"]);
+            for (store, trusted) in [("chain", "ca.crt"), ("named.pem", "fenced.crt")] {
+                let acceptor = world.acceptor(&format!("keystore.location={store}")).await.unwrap();
+                let seen =
+                    world.server_name(&acceptor, &format!("truststore.location={trusted}"), host).await;
+                assert_eq!(seen.is_ok(), is_accepted, "{extensions} {trusted}: {seen:?}");
+            }
         }
     });
 }
