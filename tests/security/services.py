@@ -153,6 +153,12 @@ def registry(site):
     expect("ann", "POST /subjects/shop-key/versions", 403, {**SCHEMA, "references": [{"name": "Wage", "subject": "wages-value", "version": 1}]})
     expect("ann", "POST /subjects/com.shop.R/versions", 403, SCHEMA)
     expect("ann", "GET /associations", 404)
+    keks, dek = "/dek-registry/v1/keks", {"subject": "shop-value", "encryptedKeyMaterial": "a2V5"}
+    expect("admin", f"POST {keks}", 200, {"name": "k", "kmsType": "local-kms", "kmsKeyId": "k"})
+    expect("bo", f"POST {keks}/k/deks", 403, dek)
+    expect("ann", f"POST {keks}/k/deks", 200, dek)
+    expect("ann", f"POST {keks}/k/deks", 403, {**dek, "deleted": True})
+    expect("bo", f"GET {keks}/k/deks/shop-value", 200, has="a2V5")
     expect("ops", "GET /config", 200)
     expect("ops", "PUT /config", 403, {"compatibility": "NONE"})
     expect("admin", "DELETE /subjects/shop-not-yet-value", 200)
@@ -233,6 +239,13 @@ def sql(site, secret):
     for statement in "PRINT 'wages' FROM BEGINNING", "SELECT * FROM `_schemas`", "SELECT * FROM wage", "EXPLAIN SELECT * FROM wages":
         site.sql("ann", statement, 400, lacks="SALARY")
     site.sql("ann", "SELECT * FROM wage", 400, lacks="WAGES")
+    # the stored text of a statement must name what was checked; in it, `WAG``ES` is one name
+    site.sql("ann", "CREATE STREAM wag (salary INT) WITH (kafka_topic='shop-wag', value_format='JSON', partitions=1)")
+    site.sql("ann", "DEFINE v='ES'; CREATE STREAM copy WITH (kafka_topic='shop-copy') AS SELECT * FROM WAG${v}", 403)
+    site.sql("ann", "CREATE STREAM copy2 WITH (kafka_topic='shop-copy') AS SELECT * FROM wag")
+    site.sql("admin", "CREATE STREAM `WAG``ES` (salary INT) WITH (kafka_topic='wages', value_format='JSON')")
+    site.sql("ann", "DEFINE v='`ES`'; CREATE STREAM copy WITH (kafka_topic='shop-copy') AS SELECT * FROM `WAG`${v}", 400, has="has just changed")
+    site.sql("admin", "DESCRIBE `WAG``ES`", has='"readQueries":[]')
     site.expect("bo", "sql", "POST /inserts-stream", 403, '{"target":"orders"}\n{"N":9}\n')
     site.expect("ann", "sql", "GET /status", 403)
     site.sql("bo", "SHOW STREAMS", has="ORDERS", lacks="WAGES")

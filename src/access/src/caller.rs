@@ -109,7 +109,10 @@ impl Caller {
         let Some((logins, credentials)) = &visit.login else { return Ok(Grants::UNLIMITED) };
         let resources: BTreeSet<_> = needs.iter().map(|need| need.topic.clone()).collect();
         let mut grants = Grants::default();
-        logins.ask(credentials, &resources, &mut grants).await.map_err(|error| visit.denial(error))?;
+        logins
+            .ask(credentials, visit.address, &resources, &mut grants)
+            .await
+            .map_err(|error| visit.denial(error))?;
         Ok(grants)
     }
 

@@ -38,7 +38,7 @@ impl Users {
         match &self.logins {
             _ if known.is_some() => {}
             Some(logins) if is_well_formed(&credentials) => {
-                logins.connection(&credentials).await.map_err(|error| visit.denial(error))?;
+                logins.connection(&credentials, visit.address).await.map_err(|error| visit.denial(error))?;
                 visit.login = Some((logins.clone(), credentials));
             }
             _ => {

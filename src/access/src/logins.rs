@@ -1,6 +1,8 @@
 //! Logs HTTP users in to the brokers, keeps their connections for a short time, and asks for their permissions.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use milena_client::{Client, ClientConfig, ClientError};
@@ -21,6 +23,8 @@ use crate::{Grants, UserListener};
 const SESSIONS_MAX: usize = 1024;
 /// The most logins at a time. Others wait; users that are logged in do not.
 const LOGINS_MAX: usize = 32;
+/// How many of them one address may have, so that its wrong passwords do not keep other clients out.
+const LOGINS_PER_ADDRESS_MAX: usize = 4;
 const TOPICS_PER_REQUEST: usize = 1000;
 const TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -45,6 +49,8 @@ pub(crate) struct Logins {
     /// By the hash of the credentials, so that the time of a search tells nothing about them.
     sessions: Shared<BTreeMap<Vec<u8>, Session>>,
     turns: Semaphore,
+    /// For the addresses that have a login in progress.
+    turns_by_address: Shared<BTreeMap<IpAddr, Weak<Semaphore>>>,
 }
 
 impl Logins {
@@ -55,15 +61,33 @@ impl Logins {
         lifetime: Duration,
     ) -> Logins {
         let (sessions, turns) = (runtime.shared(BTreeMap::new()), Semaphore::new(LOGINS_MAX));
-        Logins { runtime: runtime.clone(), service, listener, lifetime, sessions, turns }
+        let turns_by_address = runtime.shared(BTreeMap::new());
+        Logins { runtime: runtime.clone(), service, listener, lifetime, sessions, turns, turns_by_address }
     }
 
-    /// A connection on which the user is logged in.
-    pub async fn connection(&self, credentials: &Credentials) -> Result<RpcClient, LoginError> {
+    fn turns_of(&self, address: IpAddr) -> Arc<Semaphore> {
+        self.turns_by_address.with_now(|all| {
+            all.get(&address).and_then(Weak::upgrade).unwrap_or_else(|| {
+                let turns = Arc::new(Semaphore::new(LOGINS_PER_ADDRESS_MAX));
+                all.retain(|_, other| other.strong_count() > 0);
+                all.insert(address, Arc::downgrade(&turns));
+                turns
+            })
+        })
+    }
+
+    /// A connection on which the user, whose request came from `address`, is logged in.
+    pub async fn connection(
+        &self,
+        credentials: &Credentials,
+        address: IpAddr,
+    ) -> Result<RpcClient, LoginError> {
         let key = digest(&SHA256, credentials.header().as_bytes()).as_ref().to_vec();
         if let Some(connection) = self.kept(&key) {
             return Ok(connection);
         }
+        let own_turns = self.turns_of(address);
+        let _own_turn = own_turns.acquire().await;
         let _turn = self.turns.acquire().await;
         if let Some(connection) = self.kept(&key) {
             return Ok(connection);
@@ -132,14 +156,15 @@ impl Logins {
     pub async fn ask(
         &self,
         credentials: &Credentials,
+        address: IpAddr,
         resources: &BTreeSet<Option<TopicName>>,
         grants: &mut Grants,
     ) -> Result<(), LoginError> {
-        if ask_once(&self.connection(credentials).await?, resources, grants).await.is_ok() {
+        if ask_once(&self.connection(credentials, address).await?, resources, grants).await.is_ok() {
             return Ok(());
         }
         // the broker may have closed a kept connection
-        let asked = ask_once(&self.connection(credentials).await?, resources, grants).await;
+        let asked = ask_once(&self.connection(credentials, address).await?, resources, grants).await;
         asked.map_err(|error| LoginError::Unavailable(error.to_string()))
     }
 }

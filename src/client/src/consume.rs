@@ -151,7 +151,8 @@ impl Client {
         })
     }
 
-    /// Fetches from `offset` on. Waits for a leader, but for records only as long as `options.max_wait`.
+    /// Fetches from `offset` on. Waits for a leader and while throttled, but for records only as long as
+    /// `options.max_wait`.
     pub async fn fetch(
         &self,
         topic: &TopicName,
@@ -164,7 +165,7 @@ impl Client {
         loop {
             match self.fetch_once(&at, offset, options).await {
                 Ok(Some(fetched)) => return Ok(fetched),
-                // redirected to a follower in the same rack
+                // throttled, or redirected to a follower in the same rack
                 Ok(None) => {}
                 Err(_) if self.read_from_leader(&at).await => {}
                 Err(error) => retry.after(error, Some(topic)).await?,
@@ -213,6 +214,11 @@ impl Client {
         let what = || format!("fetching {at} from offset {offset}");
         if reply.error_code != 0 {
             return Err(ClientError::api(what(), reply.error_code));
+        }
+        // a broker withholds the whole response from a consumer that is above its quota
+        if reply.responses.is_empty() && reply.throttle_time_ms > 0 {
+            self.runtime().sleep(Duration::from_millis(reply.throttle_time_ms.unsigned_abs().into())).await;
+            return Ok(None);
         }
         let partitions = reply.responses.into_iter().flat_map(|topic| topic.partitions);
         let found = partitions.into_iter().find(|found| found.partition_index == at.partition.get());

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use milena_config::ClientSecuritySettings;
+use milena_config::{ClientSecuritySettings, broker_key};
 use milena_rpc::{ClientSecurity, RpcClient, RpcConfig, RpcError};
 use milena_runtime::Runtime;
 
@@ -30,6 +30,12 @@ impl SecuritySettings {
     /// Whether `key` starts with `security.`, `ssl.` or `sasl.`.
     pub fn is_key(key: &str) -> bool {
         ClientSecuritySettings::is_key(key)
+    }
+
+    /// Whether `key` starts like a security key, but Kafka has no such key. It has no effect.
+    pub fn is_misspelt(key: &str) -> bool {
+        let only_of_clients = ["security.protocol", "sasl.mechanism", "sasl.username", "sasl.password"];
+        SecuritySettings::is_key(key) && broker_key(key).is_none() && !only_of_clients.contains(&key)
     }
 
     /// Stores `value` if `key` is a security key, and returns whether it is one.

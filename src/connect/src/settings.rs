@@ -267,6 +267,10 @@ fn is_under_prefix(key: &str) -> bool {
 }
 
 fn has_effect(name: &str) -> bool {
+    let unprefixed = ["producer.", "consumer.", "admin."].iter().find_map(|role| name.strip_prefix(role));
+    if SecuritySettings::is_misspelt(unprefixed.unwrap_or(name)) {
+        return false;
+    }
     KEYS.iter().any(|key| key.name == name)
         || is_under_prefix(name)
         || SecuritySettings::is_key(name)

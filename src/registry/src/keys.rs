@@ -119,8 +119,7 @@ impl Core for Keys {
             ("GET", [_]) => Rule::ANYONE,
             ("GET", [] | [_, "deks"]) => Rule::cluster(Operation::Describe),
             ("GET", [_, "deks", subject, ..]) => of(SubjectUse::ReadKeys, subject),
-            // replacing a key can make records unreadable
-            ("POST", [_, "deks", ..]) if call.flag("rewrap") => Rule::cluster(Operation::Alter),
+            ("POST", [_, "deks", ..]) if self.changes_a_key(call) => Rule::cluster(Operation::Alter),
             ("POST", [_, "deks", subject]) => of(SubjectUse::Register, subject),
             ("POST", [_, "deks"]) => {
                 of(SubjectUse::Register, &call.body().map_or(String::new(), |dek: Dek| dek.subject))
@@ -167,6 +166,16 @@ impl Core for Keys {
 }
 
 impl Keys {
+    /// Whether a request to create a key may replace, delete or restore one, which can make records unreadable.
+    fn changes_a_key(&self, call: &Call) -> bool {
+        let restores = |asked: &Dek| {
+            self.deks
+                .values()
+                .any(|old| old.deleted && old.encrypted_key_material == asked.encrypted_key_material)
+        };
+        call.flag("rewrap") || call.body().is_ok_and(|asked: Dek| asked.deleted || restores(&asked))
+    }
+
     fn kek(&self, name: &str, with_deleted: bool) -> Result<&Kek> {
         self.keks.get(name).filter(|kek| with_deleted || !kek.deleted).ok_or_else(|| no_key(name))
     }

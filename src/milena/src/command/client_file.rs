@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::Args;
 use milena_client::{ClientConfig, HostPort, SecuritySettings};
-use milena_config::{ConfigSources, EnvironmentSettings, broker_key, read_properties, resolve_providers};
+use milena_config::{ConfigSources, EnvironmentSettings, read_properties, resolve_providers};
 
 use super::sources::{self, LocalSources};
 use super::{Problem, text};
@@ -13,8 +13,6 @@ use crate::output;
 
 const VARIABLE: &str = "MILENA_COMMAND_CONFIG";
 const JAAS: &str = "sasl.jaas.config";
-/// The keys of clients that brokers do not have.
-const CLIENT_KEYS: [&str; 4] = ["security.protocol", "sasl.mechanism", "sasl.username", "sasl.password"];
 /// librdkafka's keys that have another name in Java.
 const RENAMED: [(&str, &str); 2] =
     [("sasl.mechanisms", "sasl.mechanism"), ("ssl.ca.location", "ssl.truststore.location")];
@@ -107,8 +105,9 @@ impl ClientFile {
         let settings: SecuritySettings = self.values.iter().collect();
         // a line that lost its start is taken for a key, so only names are shown
         let is_name = |key: &str| key.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'.');
-        let is_unknown = |key: &str| broker_key(key).is_none() && !CLIENT_KEYS.contains(&key);
-        for key in settings.properties().keys().filter(|key| is_name(key) && is_unknown(key)) {
+        for key in
+            settings.properties().keys().filter(|key| is_name(key) && SecuritySettings::is_misspelt(key))
+        {
             output::problem(self.problem(format!("`{key}` is not a key of Kafka's clients, and is ignored")));
         }
         settings

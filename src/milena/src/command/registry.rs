@@ -70,7 +70,10 @@ impl RunRegistry {
         }
         // ignoring the keys of Confluent's file would select another topic, or drop authentication
         let is_foreign = |one: &&Setting| {
-            let is_of_store = |key| key == "bootstrap.servers" || SecuritySettings::is_key(key);
+            let is_of_store = |key| {
+                key == "bootstrap.servers"
+                    || (SecuritySettings::is_key(key) && !SecuritySettings::is_misspelt(key))
+            };
             !companions::is_key("registry", &one.key)
                 && !one.key.starts_with("config.providers")
                 && !one.key.strip_prefix(STORE).is_some_and(is_of_store)

@@ -41,7 +41,9 @@ pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
     };
     let Configured { node: config, cluster_id } = serve.configuration.read(serve.listen.map(flag))?;
     crate::logging::audit_to(config.security.audit_log.as_deref())?;
-    let (data, is_broker) = (config.log_dirs.join(","), config.roles.broker);
+    // the examples would fail without a login
+    let shows_examples = config.roles.broker && !milena::services::is_secured(&config);
+    let data = config.log_dirs.join(",");
     let mut signals = host.shutdown_signal().map_err(|error| format!("cannot wait for signals: {error}"))?;
     let runtime = host.runtime();
     let mut companions = Companions::of(&runtime, &config).await?;
@@ -61,7 +63,7 @@ pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
         );
     }
     companions.admit(&runtime, &node).await?;
-    greet(&node, &data, is_broker);
+    greet(&node, &data, shows_examples);
     select! {
         reason = node.failed() => return Err(format!("the node failed: {reason}")),
         () = companions.supervise(&runtime, &node) => {}
@@ -86,7 +88,7 @@ fn explain(error: &StartError, id_from: Option<String>) -> Problem {
     }
 }
 
-fn greet(node: &Node, data: &str, is_broker: bool) {
+fn greet(node: &Node, data: &str, shows_examples: bool) {
     let (address, cluster): (SocketAddr, &str) = (node.address(), node.cluster_id());
     output::line(format_args!("milena: cluster {cluster}, data in {data}"));
     for (_, controllers) in node.controller_listeners() {
@@ -102,7 +104,7 @@ fn greet(node: &Node, data: &str, is_broker: bool) {
         output::line(format_args!("milena: listener {name} is at {address}{more}"));
     }
     output::line(format_args!("milena: listening on {address}"));
-    if is_broker {
+    if shows_examples {
         output::line("");
         output::line("try:");
         output::line(format_args!("  echo hello | milena produce letters -b {address}"));

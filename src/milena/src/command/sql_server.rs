@@ -122,6 +122,9 @@ fn config(settings: Vec<Setting>) -> Result<Config, Problem> {
             "listeners" => addresses = Some(listeners(&setting)?),
             key if key.starts_with("milena.http.") && companions::is_key("sql", key) => http.push(setting),
             key if key.starts_with("config.providers") || is_of_url(key) => {}
+            key if SecuritySettings::is_misspelt(key) && key != "ssl.client.authentication" => {
+                ignored.push(setting.key)
+            }
             key if security.set(key.strip_prefix("ksql.streams.").unwrap_or(key), &setting.value) => {}
             key if sql.set(key, setting.value.trim()).map_err(|it| within(&it))? => {}
             key if key.starts_with("milena.") => {

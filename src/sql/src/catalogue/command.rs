@@ -16,16 +16,22 @@ pub struct Command {
     pub start_offsets: Vec<(String, i32, i64)>,
     /// The id that ksqlDB gave the query, if ksqlDB wrote the entry.
     pub foreign_query_id: Option<String>,
+    /// For a user with ACLs: the topics behind the statement's names when its permissions were checked. The
+    /// command is refused if its text names others when it is replayed.
+    pub checked_topics: Option<Vec<String>>,
 }
 
 impl Command {
     pub fn encode(&self) -> String {
-        let command = json!({
+        let mut command = json!({
             "statement": self.statement,
             "streamsProperties": self.properties,
             "originalProperties": {},
             "startOffsets": self.start_offsets,
         });
+        if let Some(topics) = &self.checked_topics {
+            command["checkedTopics"] = json!(topics);
+        }
         command.to_string()
     }
 
@@ -38,6 +44,7 @@ impl Command {
             statement: json["statement"].as_str()?.to_owned(),
             properties,
             foreign_query_id: json["plan"]["queryPlan"]["queryId"].as_str().map(str::to_owned),
+            checked_topics: serde_json::from_value(json["checkedTopics"].take()).unwrap_or_default(),
             start_offsets: serde_json::from_value(json["startOffsets"].take()).unwrap_or_default(),
         })
     }

@@ -16,6 +16,7 @@ use milena_sql_core::{Context, SqlError, SqlType, common_type, parse};
 pub use source::{KeyWindow, PSEUDO_COLUMNS, Source, SourceColumn, kind_name};
 
 use crate::error::{Result, refuse};
+use crate::permissions::inputs;
 use crate::plan::{Plan, Purpose};
 use crate::settings::Properties;
 
@@ -104,10 +105,39 @@ impl Catalogue {
         self.queries.values().filter(move |query| query.sink.name == name)
     }
 
+    /// The topics behind the sources and queries that `statement` names; an empty text for a name that is unknown.
+    /// The log stores the result, so it must stay the same in later releases.
+    pub fn topics_of(&self, statement: &Statement) -> Vec<String> {
+        let names: Vec<&Name> = match statement {
+            Statement::CreateSource(create) => Vec::from_iter(create.or_replace.then_some(&create.name)),
+            Statement::CreateAs(create) => {
+                inputs(&create.query).chain(create.or_replace.then_some(&create.name)).collect()
+            }
+            Statement::InsertInto { target, query, .. } => inputs(query).chain([target]).collect(),
+            Statement::DropSource { name, .. } | Statement::AlterSource { name, .. } => vec![name],
+            Statement::Terminate(Some(id)) | Statement::Pause(Some(id)) | Statement::Resume(Some(id)) => {
+                let Ok(query) = self.query(id) else { return Vec::new() };
+                let sources = query.plan.inputs.iter().map(|input| &input.source).chain([&query.sink]);
+                return sources.map(|source| source.topic.to_string()).collect();
+            }
+            _ => Vec::new(),
+        };
+        let topic = |name: &Name| self.sources.get(&name.text).map(|source| source.topic.to_string());
+        names.into_iter().map(|name| topic(name).unwrap_or_default()).collect()
+    }
+
     /// Applies the entry of the log at `sequence`. After an error nothing has changed.
     pub fn replay(&mut self, command: &Command, sequence: i64) -> Result<Applied> {
         let context = Context { types: self.types.clone(), ..Context::default() };
         match &parse(&command.statement, &context)?[..] {
+            [only]
+                if command
+                    .checked_topics
+                    .as_ref()
+                    .is_some_and(|it| *it != self.topics_of(&only.statement)) =>
+            {
+                refuse!("Another statement has just changed what this one names. Please send it again.")
+            }
             [only] => self.apply(&only.statement, command, sequence),
             _ => refuse!("A command must have one statement."),
         }
@@ -361,5 +391,37 @@ impl Catalogue {
             None => false,
         });
         done(if name.is_some() { format!("Query {verb}.") } else { format!("All queries {verb}.") })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn run(catalogue: &mut Catalogue, text: &str, checked_topics: Option<Vec<String>>) -> Result<Applied> {
+        let command = Command { statement: text.to_owned(), checked_topics, ..Command::default() };
+        catalogue.replay(&Command::decode(command.encode().as_bytes()).unwrap(), 0)
+    }
+
+    fn create(name: &str, topic: &str) -> String {
+        format!(
+            "CREATE STREAM {name} (n INT) WITH (kafka_topic='{topic}', key_format='KAFKA', value_format='JSON');"
+        )
+    }
+
+    #[test]
+    fn a_command_is_refused_if_its_names_have_other_topics_than_were_checked() {
+        let (catalogue, insert) = (&mut Catalogue::default(), "INSERT INTO x SELECT * FROM own;");
+        for text in [create("own", "own"), create("x", "allowed")] {
+            run(catalogue, &text, None).unwrap();
+        }
+        let checked = catalogue.topics_of(&parse(insert, &Context::default()).unwrap()[0].statement);
+        assert_eq!(checked, ["own", "allowed"]);
+        run(&mut catalogue.clone(), insert, Some(checked.clone())).unwrap();
+        for text in ["DROP STREAM x;".to_owned(), create("x", "forbidden")] {
+            run(catalogue, &text, None).unwrap();
+        }
+        assert!(run(catalogue, insert, Some(checked)).unwrap_err().to_string().contains("has just changed"));
+        assert!(catalogue.queries.is_empty());
     }
 }

@@ -172,6 +172,7 @@ impl Server {
                     .extend(ends.map(|(partition, end)| (source.topic.to_string(), partition, end)));
             }
         }
+        prepared.command.checked_topics = caller.is_limited().then(|| catalogue.topics_of(&parsed.statement));
         caller.audit(format_args!("executes {id}"));
         let (sequence, applied) = self.log.append(&self.producer, id, &prepared.command).await?;
         self.this.upgrade().inspect(Server::start_queries);
