@@ -2,7 +2,10 @@
 """The Postgres connectors against a real server: logins, slots, snapshot modes, errors and sinks. Arguments select checks."""
 
 import json
+import os
+import shutil
 import signal
+import subprocess
 import sys
 import time
 
@@ -44,6 +47,58 @@ def logins():
         worker.put(user, config)
         wait_for_events(user, "r1")
         stop(user)
+
+
+def certificates(folder):
+    """A CA, its certificates for the host 127.0.0.1 and the user `holder`, and a self-signed one."""
+    openssl = lambda line: subprocess.run(["openssl", *line.split()], cwd=folder, check=True, capture_output=True)
+    signed = "-CA ca.crt -CAkey ca.key -addext basicConstraints=CA:FALSE"
+    for name, more in (("ca", ""), ("other", ""), ("server", f"{signed} -addext subjectAltName=IP:127.0.0.1"), ("holder", signed)):
+        openssl(f"req -x509 -newkey rsa:2048 -nodes -subj /CN={name} -keyout {name}.key -out {name}.crt {more}")
+    openssl("pkcs8 -topk8 -in holder.key -outform DER -passout pass:hunter -out holder.pk8")
+    openssl("pkcs12 -export -in holder.crt -inkey holder.key -passout pass:hunter -out holder.p12")
+    if os.getuid() == 0:
+        shutil.chown(f"{folder}/server.key", "postgres")
+
+
+def encryption():
+    """Each sslmode against a server that wants TLS of one user, a certificate of another, and no TLS of a third."""
+    reports("unencrypted", {**postgres.source("unencrypted"), "database.sslmode": "require"}, "does not offer it")
+    folder = stack.folder
+    certificates(folder)
+    lines = ["host all postgres 127.0.0.1/32 trust", "hostssl all secure 127.0.0.1/32 scram-sha-256", "hostssl all holder 127.0.0.1/32 cert", "hostnossl all open 127.0.0.1/32 trust"]
+    with open(f"{folder}/hba", "w", encoding="ascii") as file:
+        file.write("\n".join(lines))
+    server = Postgres(stack, "ssl=on", f"ssl_cert_file={folder}/server.crt", f"ssl_key_file={folder}/server.key", f"ssl_ca_file={folder}/ca.crt", f"hba_file={folder}/hba")
+    server.sql("CREATE TABLE t (id int PRIMARY KEY, note text); INSERT INTO t VALUES (1); CREATE DATABASE copy;")
+    server.sql("".join(f"CREATE ROLE {user} SUPERUSER LOGIN PASSWORD 'hunter';" for user in ("secure", "holder", "open")))
+    full, holder = {"sslmode": "verify-full", "sslrootcert": f"{folder}/ca.crt"}, {"user": "holder", "sslcert": f"{folder}/holder.crt", "sslpassword": "hunter"}
+    cases = [
+        ({"sslmode": "disable"}, "no encryption"), ({"sslmode": "allow"}, None), ({}, None), ({"user": "open"}, None), (full, None),
+        ({"user": "open", "sslmode": "require"}, "SSL encryption"), ({"sslmode": "verify-full"}, "TLS to Postgres failed"),
+        ({**full, "hostname": "localhost"}, "TLS to Postgres failed"), ({**full, "hostname": "localhost", "sslmode": "verify-ca"}, None),
+        ({"sslmode": "verify-ca", "sslrootcert": f"{folder}/other.crt"}, "TLS to Postgres failed"), ({**full, "sslrootcert": f"{folder}/none"}, f"{folder}/none"),
+        ({**full, "user": "holder"}, "client certificate"), ({**full, **holder, "sslkey": f"{folder}/holder.key", "sslpassword": ""}, None),
+        ({**full, **holder, "sslkey": f"{folder}/holder.pk8"}, None), ({**full, **holder, "sslcert": "", "sslkey": f"{folder}/holder.p12"}, None),
+    ]  # fmt: skip
+    for number, (keys, refusal) in enumerate(cases):
+        name, keys = f"tls{number}", {f"database.{key}": value for key, value in {"user": "secure", "password": "hunter", **keys}.items()}
+        config = {**server.source(name), **keys, "snapshot.mode": "initial_only"}
+        if refusal:
+            reports(name, config, refusal)
+        else:
+            worker.put(name, config)
+            wait_for_events(name, "r1")
+            stop(name)
+    sink = server.sink("copy", "secret.public.t")
+    worker.put("secret", {**server.source("secret"), "database.user": "secure", "database.password": "hunter", "database.sslmode": "require"})
+    worker.put("kept", {**sink, "connection.url": sink["connection.url"] + f"?user=secure&password=hunter&ssl=true&sslrootcert={folder}/ca.crt"})
+    until("it streams", lambda: worker.check("secret") and server.is_streaming("secret"))
+    server.sql("INSERT INTO t SELECT n, repeat(md5(n::text), 100) FROM generate_series(2, 2000) n")
+    total = "SELECT count(*), sum(hashtext(note)) FROM "
+    until("the copy is equal", lambda: worker.check("secret", "kept") and server.sql(total + "secret_public_t", "copy", check=False) == server.sql(total + "t"))
+    stop("secret")
+    stop("kept")
 
 
 def quiet_slot():
@@ -241,7 +296,7 @@ def source_errors():
     reports("plugin", {**config, "slot.name": "other"}, "uses the plugin test_decoding")
     reports("foreign", {**postgres.source("foreign"), "slot.name": "other"}, "does not belong to this database")
     reports("unpublished", {**config, "publication.autocreate.mode": "disabled"}, "dbz_publication does not exist")
-    for key, value in (("database.sslmode", "require"), ("signal.data.collection", "public.signals"), ("table.include.list", "a(?!b)")):
+    for key, value in (("database.sslmode", "verify-ca"), ("signal.data.collection", "public.signals"), ("table.include.list", "a(?!b)")):
         status, body = worker.call("PUT", "/connectors/refused/config", {**config, key: value})
         expect(f"the answer to {key}", (status, key in body["message"]), (400, True))
 
@@ -326,7 +381,7 @@ def expanding_records():
 
 
 CHECKS = [
-    logins, quiet_slot, snapshot_modes, snapshot_under_load, interrupted_snapshot, old_changes, replica_identities, unchanged_values, row_security,
+    logins, encryption, quiet_slot, snapshot_modes, snapshot_under_load, interrupted_snapshot, old_changes, replica_identities, unchanged_values, row_security,
     partitioned_tables, advanced_slot, invalidated_slot, source_errors, types_round_trip, truncation, sink_modes, expanding_records,
 ]  # fmt: skip
 

@@ -5,11 +5,13 @@ use std::time::Duration;
 use bytes::{Buf, BytesMut};
 use milena_runtime::io::{AsyncReadExt, AsyncWriteExt};
 use milena_runtime::{Runtime, select};
+use milena_tls::HandshakeError;
 use postgres_protocol::authentication::md5_hash;
 use postgres_protocol::authentication::sasl::{ChannelBinding, SCRAM_SHA_256, ScramSha256};
 use postgres_protocol::message::frontend;
 
 use crate::frame::{self, Failure, Fields, Frame, Result};
+use crate::tls::{self, Mode, Tls};
 
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(30);
 pub const READ_BYTES: usize = 128 << 10;
@@ -20,12 +22,6 @@ const MAX_EARLY_BYTES: usize = 64 << 20;
 const FORMATS: &str = "SET DateStyle = ISO; SET IntervalStyle = postgres; SET TimeZone = UTC; \
     SET extra_float_digits = 3; SET bytea_output = hex; SET standard_conforming_strings = on";
 
-/// The reason to refuse an `sslmode` that needs TLS.
-pub fn tls_refusal(mode: &str) -> Option<&'static str> {
-    let is_optional = ["disable", "allow", "prefer"].iter().any(|name| name.eq_ignore_ascii_case(mode));
-    (!is_optional).then_some("TLS to Postgres is not supported; use the sslmode disable, allow or prefer")
-}
-
 /// Where to connect, and as which user. It has no `Debug`, since it holds a password.
 #[derive(Clone, PartialEq)]
 pub struct Login {
@@ -34,6 +30,7 @@ pub struct Login {
     pub database: String,
     pub user: String,
     pub password: String,
+    pub tls: Tls,
     /// Further parameters of the session.
     pub parameters: Vec<(&'static str, String)>,
     /// How long the server may be silent during a query.
@@ -64,14 +61,54 @@ fn unreachable(address: &str, reason: impl std::fmt::Display) -> Failure {
     Failure::Unreachable(format!("Postgres at {address} is unavailable: {reason}"))
 }
 
+/// A connection on which nothing but TLS has been negotiated. It is encrypted if `asks_tls` and the server agrees.
+async fn connect(
+    runtime: &Runtime,
+    login: &Login,
+    address: &str,
+    asks_tls: bool,
+) -> Result<milena_runtime::Connection> {
+    let broken = |error| unreachable(address, error);
+    let mut socket = runtime.network.connect(&login.host, login.port).await.map_err(broken)?;
+    if !asks_tls {
+        return Ok(socket);
+    }
+    let mut request = BytesMut::new();
+    frontend::ssl_request(&mut request);
+    socket.write.write_all(&request).await.map_err(broken)?;
+    // only one byte, so that nothing from before the handshake counts as encrypted
+    match socket.read.read_u8().await.map_err(broken)? {
+        b'S' => {}
+        b'N' if login.tls.mode < Mode::Require => return Ok(socket),
+        b'N' => return Err(tls::unusable("the server does not offer it, but the sslmode requires it")),
+        b'E' => return Err(unreachable(address, "it refuses connections")),
+        _ => return Err(Failure::malformed()),
+    }
+    login.tls.connector(runtime).await?.connect(runtime, socket, &login.host).await.map_err(|error| {
+        match error {
+            HandshakeError::Io(error) => broken(error),
+            other => tls::unusable(other),
+        }
+    })
+}
+
 impl Connection {
     pub async fn open(runtime: &Runtime, login: &Login) -> Result<Connection> {
+        let (mode, asks_tls) = (login.tls.mode, login.tls.mode >= Mode::Prefer);
+        match Connection::attempt(runtime, login, asks_tls).await {
+            // pg_hba.conf may have a line for only one of the two
+            Err(failure) if matches!(mode, Mode::Allow | Mode::Prefer) && failure.is_one_of(&["28000"]) => {
+                let other = Connection::attempt(runtime, login, !asks_tls).await;
+                other.map_err(|second| if second.is_one_of(&["28000"]) { failure } else { second })
+            }
+            first => first,
+        }
+    }
+
+    async fn attempt(runtime: &Runtime, login: &Login, asks_tls: bool) -> Result<Connection> {
         let address = format!("{}:{}", login.host, login.port);
-        let socket =
-            match runtime.timeout(LOGIN_TIMEOUT, runtime.network.connect(&login.host, login.port)).await {
-                Ok(socket) => socket.map_err(|error| unreachable(&address, error))?,
-                Err(_) => return Err(unreachable(&address, "the connection timed out")),
-            };
+        let socket = runtime.timeout(LOGIN_TIMEOUT, connect(runtime, login, &address, asks_tls)).await;
+        let socket = socket.map_err(|_| unreachable(&address, "the connection timed out"))??;
         let (runtime, input, output) = (runtime.clone(), BytesMut::new(), BytesMut::new());
         let mut connection =
             Connection { runtime, socket, address, timeout: LOGIN_TIMEOUT, input, output, version: 0 };
@@ -128,23 +165,33 @@ impl Connection {
 
     /// Writes `output`. It reads meanwhile, since a server whose answers are not read stops reading.
     pub async fn send(&mut self) -> Result<()> {
-        while !self.output.is_empty() {
+        loop {
             self.input.reserve(4096);
             let has_room = self.input.len() < MAX_EARLY_BYTES;
             let deadline = self.runtime.sleep(self.timeout);
+            let (socket, output) = (&mut self.socket.write, &mut self.output);
+            // TLS buffers, so the flush can block like a write
+            let write = async {
+                if output.is_empty() {
+                    return socket.flush().await.map(|()| None);
+                }
+                socket.write(output).await.inspect(|&count| output.advance(count)).map(Some)
+            };
             let moved = select! {
-                written = self.socket.write.write(&self.output) => written.inspect(|&count| self.output.advance(count)),
-                read = self.socket.read.read_buf(&mut self.input), if has_room => read,
+                written = write => written.transpose(),
+                read = self.socket.read.read_buf(&mut self.input), if has_room => Some(read),
                 () = deadline => return Err(self.silence()),
             };
+            let Some(moved) = moved else { return Ok(()) };
             self.count(moved)?;
         }
-        self.socket.write.flush().await.map_err(|error| unreachable(&self.address, error))
     }
 
     fn count(&self, moved: std::io::Result<usize>) -> Result<usize> {
         match moved {
             Ok(0) => Err(unreachable(&self.address, "it closed the connection")),
+            // with TLS 1.3, that is how the server refuses our certificate
+            Err(error) if error.kind() == std::io::ErrorKind::PermissionDenied => Err(tls::unusable(error)),
             other => other.map_err(|error| unreachable(&self.address, error)),
         }
     }

@@ -7,6 +7,7 @@ mod connection;
 mod frame;
 mod sink;
 mod source;
+mod tls;
 mod unavailable;
 
 use milena_connect_api::{Config, Error, Plugin, Problem, Value};

@@ -2,8 +2,10 @@
 
 use milena_connect_api::KeyType::{Boolean, List, Password, String as Text};
 use milena_connect_api::{Config, Key, Problem};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::connection::Login;
+use crate::tls;
 
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum Flavor {
@@ -14,7 +16,7 @@ pub enum Flavor {
 const URL: Key = Key::required(
     "connection.url",
     Text,
-    "jdbc:postgresql://HOST:PORT/DATABASE, with user, password and currentSchema as parameters.",
+    "jdbc:postgresql://HOST:PORT/DATABASE, with user, password, currentSchema and sslmode as parameters.",
 );
 const PASSWORD: Key = Key::optional("connection.password", Password, "The password of the user.");
 const INSERT_MODE: Key = Key::optional("insert.mode", Text, "The statement for a record.")
@@ -186,9 +188,10 @@ impl Settings {
 fn login(flavor: Flavor, config: &Config) -> Result<Login, Option<Problem>> {
     let url = config.get("connection.url").ok_or(None)?;
     // Confluent's sink passes other keys under `connection.` to the driver
-    let options = ["ssl", "sslmode", "currentSchema"]
-        .into_iter()
-        .filter_map(|name| Some(format!("&{name}={}", config.get(&format!("connection.{name}"))?)));
+    let options = ["ssl", "currentSchema"].into_iter().chain(tls::PARAMETERS).filter_map(|name| {
+        let value = utf8_percent_encode(config.get(&format!("connection.{name}"))?, NON_ALPHANUMERIC);
+        Some(format!("&{name}={value}"))
+    });
     let url = format!("{url}{}{}", if url.contains('?') { "" } else { "?" }, options.collect::<String>());
     let user = config.get(flavor.choose("connection.user", "connection.username")).unwrap_or("");
     let password = config.0.get("connection.password").map_or("", String::as_str);

@@ -9,6 +9,7 @@ use super::row::Rows;
 use super::settings::{Flavor, Settings};
 use super::statement::{self, Columns};
 use super::{url, values};
+use crate::tls::Mode;
 
 fn config(line: &str) -> Config {
     ["connection.url=jdbc:postgresql:db?user=u"]
@@ -128,10 +129,22 @@ fn urls_are_read_as_by_the_driver_and_never_repeated() {
         ["::1", "6432", "my db", "a", "p& q"]
     );
     assert_eq!(login.parameters, [("search_path", "s".to_owned())]);
+    let mode =
+        |query| url::login(&format!("jdbc:postgresql:d?{query}"), "u", "").ok().map(|login| login.tls.mode);
+    assert_eq!(
+        [
+            "",
+            "ssl",
+            "ssl=true&sslmode=disable",
+            "ssl=true&sslfactory=org.postgresql.ssl.NonValidatingFactory"
+        ]
+        .map(mode),
+        [Mode::Prefer, Mode::VerifyFull, Mode::Disable, Mode::Require].map(Some)
+    );
     for url in [
         "jdbc:mysql://h/d?",
-        "jdbc:postgresql://h/d?ssl=true&",
-        "jdbc:postgresql://h/d?sslmode=require&",
+        "jdbc:postgresql://h/d?ssl=true&sslfactory=own.Factory&",
+        "jdbc:postgresql://h/d?sslmode=verify-ca&",
         "jdbc:postgresql://a,b/d?",
     ] {
         let problems = Settings::read(

@@ -1,10 +1,12 @@
 //! JDBC URLs of Postgres. Pure. Errors never repeat the URL, since it may hold a password.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use percent_encoding::percent_decode_str;
 
-use crate::connection::{Login, tls_refusal};
+use crate::connection::Login;
+use crate::tls::Tls;
 
 const QUERY_TIMEOUT: Duration = Duration::from_secs(600);
 
@@ -28,9 +30,17 @@ pub fn login(url: &str, user: &str, password: &str) -> Result<Login, &'static st
     let host =
         Some(host.trim_matches(['[', ']'])).filter(|host| !host.is_empty()).unwrap_or("localhost").to_owned();
     let (user, password, database) = (user.to_owned(), password.to_owned(), decoded(database));
-    let mut login =
-        Login { host, port, database, user, password, parameters: Vec::new(), timeout: QUERY_TIMEOUT };
-    let (mut ssl, mut ssl_mode) = (None, None);
+    let mut login = Login {
+        host,
+        port,
+        database,
+        user,
+        password,
+        tls: Tls::default(),
+        parameters: Vec::new(),
+        timeout: QUERY_TIMEOUT,
+    };
+    let mut others = BTreeMap::new();
     for parameter in query.split('&') {
         let (name, value) = parameter
             .split_once('=')
@@ -40,14 +50,18 @@ pub fn login(url: &str, user: &str, password: &str) -> Result<Login, &'static st
             "password" => login.password = value,
             "currentSchema" => login.parameters.push(("search_path", value)),
             "options" => login.parameters.push(("options", value)),
-            "ssl" if !value.eq_ignore_ascii_case("false") => ssl = Some("verify-full".to_owned()),
-            "sslmode" => ssl_mode = Some(value),
-            _ => {}
+            "channelBinding" if value == "require" => return Err("channelBinding=require is not supported"),
+            _ => others.extend([(name, value)]),
         }
     }
-    match ssl_mode.or(ssl).and_then(|mode| tls_refusal(&mode)) {
-        Some(reason) => Err(reason),
-        None if login.user.is_empty() => Err("the user is missing, both in the URL and in its own key"),
-        None => Ok(login),
+    if others.get("ssl").is_some_and(|flag| !flag.eq_ignore_ascii_case("false")) {
+        let verifies = others.get("sslfactory").is_none_or(|class| !class.ends_with(".NonValidatingFactory"));
+        others.entry("sslmode").or_insert(if verifies { "verify-full" } else { "require" }.to_owned());
+    }
+    login.tls = Tls::read(|name| others.get(name).cloned()).map_err(|(_, reason)| reason)?;
+    if login.user.is_empty() {
+        Err("the user is missing, both in the URL and in its own key")
+    } else {
+        Ok(login)
     }
 }

@@ -8,7 +8,8 @@ use regex::Regex;
 
 use super::names::{self, Adjustment, Filter};
 use super::types::{Binary, Decimals, Modes, Unit};
-use crate::connection::{Login, tls_refusal};
+use crate::connection::Login;
+use crate::tls::Tls;
 
 /// The most characters of a mask, and the most decimal places of money.
 const MAX_WIDTH: usize = 1000;
@@ -174,9 +175,10 @@ impl Reader {
     }
 
     fn login(&mut self) -> Login {
-        if let Some(reason) = tls_refusal(&self.text("database.sslmode")) {
-            self.refuse("database.sslmode", reason);
-        }
+        let tls = Tls::read(|name| self.given(&format!("database.{name}")));
+        let tls = tls
+            .map_err(|(name, reason)| self.refuse(&format!("database.{name}"), reason))
+            .unwrap_or_default();
         let port = self.config.parse::<i32>("database.port").unwrap_or(0).try_into().unwrap_or_else(|_| {
             self.refuse("database.port", "a port is at most 65535");
             0
@@ -187,6 +189,7 @@ impl Reader {
             database: self.text("database.dbname"),
             user: self.text("database.user"),
             password: self.config.0.get("database.password").cloned().unwrap_or_default(),
+            tls,
             parameters: Vec::new(),
             timeout: self.span("database.query.timeout.ms").unwrap_or(Duration::from_secs(86_400)),
         }

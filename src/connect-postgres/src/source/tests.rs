@@ -312,7 +312,7 @@ fn what_is_not_supported_is_refused_by_its_key() {
             .map(|problem| problem.key)
             .collect::<Vec<_>>()
     };
-    assert_eq!(refused("database.sslmode=require slot.name=A skipped.operations=x").len(), 3);
+    assert_eq!(refused("database.sslmode=verify slot.name=A skipped.operations=x").len(), 3);
     assert_eq!(
         refused("table.whitelist=a slot.drop.on.stop=false poll.interval.ms=5"),
         ["table.include.list"]

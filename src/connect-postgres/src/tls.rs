@@ -1,0 +1,107 @@
+//! TLS to Postgres, with the parameters of the JDBC driver.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use milena_config::{Secret, TlsSettings};
+use milena_runtime::Runtime;
+use milena_tls::TlsConnector;
+
+use crate::frame::{Failure, Result};
+
+/// The names of the parameters in a URL. Debezium's keys have `database.` before them.
+pub const PARAMETERS: [&str; 6] =
+    ["sslmode", "sslrootcert", "sslcert", "sslkey", "sslpassword", "sslfactory"];
+
+/// `sslmode`, from the least to the most secure.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+pub enum Mode {
+    Disable,
+    Allow,
+    #[default]
+    Prefer,
+    Require,
+    VerifyCa,
+    VerifyFull,
+}
+
+/// It has no `Debug`, since it holds a password.
+#[derive(Clone, PartialEq, Default)]
+pub struct Tls {
+    pub mode: Mode,
+    roots: Option<String>,
+    certificate: Option<String>,
+    key: Option<String>,
+    password: Option<String>,
+}
+
+impl Tls {
+    /// Fails with the name of a parameter and the reason.
+    pub fn read(
+        get: impl Fn(&str) -> Option<String>,
+    ) -> std::result::Result<Tls, (&'static str, &'static str)> {
+        let [mode, roots, certificate, key, password, factory] =
+            PARAMETERS.map(|name| get(name).filter(|value| !value.is_empty()));
+        let mode = match mode.map(|mode| mode.to_lowercase()).as_deref() {
+            Some("disable") => Mode::Disable,
+            Some("allow") => Mode::Allow,
+            Some("prefer") | None => Mode::Prefer,
+            Some("require") => Mode::Require,
+            Some("verify-ca") => Mode::VerifyCa,
+            Some("verify-full") => Mode::VerifyFull,
+            _ => {
+                return Err((
+                    "sslmode",
+                    "the sslmode is disable, allow, prefer, require, verify-ca or verify-full",
+                ));
+            }
+        };
+        match factory.as_ref().map(|class| class.strip_prefix("org.postgresql.ssl.")) {
+            None | Some(Some("LibPQFactory" | "DefaultJavaSSLFactory")) => {}
+            Some(Some("NonValidatingFactory")) if mode <= Mode::Require => {}
+            _ => return Err(("sslfactory", "this sslfactory is not supported; choose an sslmode instead")),
+        }
+        if mode == Mode::VerifyCa && roots.is_none() {
+            // without the host name, a certificate of a public CA proves nothing
+            return Err(("sslmode", "verify-ca needs sslrootcert"));
+        }
+        if certificate.is_some() && key.is_none() {
+            return Err(("sslcert", "sslcert needs sslkey"));
+        }
+        Ok(Tls { mode, roots, certificate, key, password })
+    }
+
+    /// The files are read for each connection, so that renewed ones are used.
+    pub async fn connector(&self, runtime: &Runtime) -> Result<TlsConnector> {
+        let (verifies, password) = (self.mode >= Mode::VerifyCa, self.password.clone().map(Secret::new));
+        let mut settings = TlsSettings {
+            truststore_location: self.roots.clone().filter(|_| verifies),
+            checks_host_name: self.mode == Mode::VerifyFull,
+            key_password: password.clone(),
+            ..TlsSettings::default()
+        };
+        if let (Some(certificate), Some(key)) = (&self.certificate, &self.key) {
+            let label = if password.is_some() { "ENCRYPTED PRIVATE KEY" } else { "PRIVATE KEY" };
+            settings.keystore_certificate_chain = Some(pem(runtime, certificate, "CERTIFICATE").await?);
+            settings.keystore_key = Some(pem(runtime, key, label).await?);
+        } else if self.key.is_some() {
+            (settings.keystore_location, settings.keystore_password) = (self.key.clone(), password);
+        }
+        let connector =
+            if verifies { TlsConnector::new(settings) } else { TlsConnector::trusting_any(settings) };
+        connector.load(runtime).await.map_err(unusable)?;
+        Ok(connector)
+    }
+}
+
+pub fn unusable(reason: impl std::fmt::Display) -> Failure {
+    Failure::Unusable(format!("TLS to Postgres failed: {reason}"))
+}
+
+/// The content of a file as PEM. The driver takes keys as DER, so many configurations have that.
+async fn pem(runtime: &Runtime, path: &str, label: &str) -> Result<Secret> {
+    let bytes =
+        milena_tls::read_file(runtime, path).await.map_err(|error| unusable(format!("{path}: {error}")))?;
+    Ok(Secret::new(String::from_utf8(bytes).unwrap_or_else(|der| {
+        format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", STANDARD.encode(der.as_bytes()))
+    })))
+}
