@@ -63,7 +63,7 @@ impl Place {
 #[test]
 fn keys_that_kafka_ignores_cause_a_warning_and_typing_errors_are_rejected() {
     let strange = "jmx.port=9101\nconfluent.license.topic.replication.factor=1\n\
-        cruise.control.metrics.reporter.bootstrap.servers=127.0.0.1:9092\nallow.everyone.if.no.acl.found=true\n  \
+        cruise.control.metrics.reporter.bootstrap.servers=127.0.0.1:9092\nconfluent.balancer.enable=true\n  \
         1,1           Top\n";
     let place = Place::new("unknown-keys", format!("{ALONE}log.dirs=data\n{strange}"));
     let (_, errors) = place.starts(&[]);
@@ -71,7 +71,7 @@ fn keys_that_kafka_ignores_cause_a_warning_and_typing_errors_are_rejected() {
         (5, "`jmx.port`"),
         (6, "`confluent."),
         (7, "`cruise."),
-        (8, "`allow."),
+        (8, "`confluent.balancer."),
         (9, "the line is not a broker setting"),
     ] {
         let told = format!("server.properties line {line}: {key}");

@@ -9,11 +9,12 @@
 
 import json
 import os
+import subprocess
 import sys
 import time
 
 import changes
-from support import HERE, Broker, Debezium, Postgres, Worker, expect, scratch, until
+from support import HERE, Broker, Debezium, Postgres, Worker, expect, milena, scratch, until
 
 KEEP_NULLS = {"value.converter": "org.apache.kafka.connect.json.JsonConverter", "value.converter.replace.null.with.default": "false"}
 NO_SCHEMAS = {"key_converter_schemas_enable": "false", "value_converter_schemas_enable": "false"}
@@ -140,6 +141,9 @@ def takeover(stack):
         reached, delivered = broker.end_offset("shop.public.t"), len(broker.read("shop.public.t"))
         expect("it was killed within the transaction", delivered < rows, True)
         print(f"takeover: {worker.name} was killed after {delivered} of {rows} rows; {following} continues")
+    # Kafka's worker ends if the group still has a member of Milena
+    describe = [milena(), "group", "describe", "connect", "-b", broker.address]
+    until("the session of the killed worker ends", lambda: "Empty" in subprocess.check_output(describe, text=True))
     last = Debezium(stack, broker, **settings)
     postgres.sql(f"INSERT INTO t VALUES ({rows})")
     until("the last row arrives", lambda: last.check("shop") and broker.last_key("shop.public.t") == {"id": rows}, 1)

@@ -159,7 +159,14 @@ const SECTIONS: &[Section] = &[
     Section {
         name: "sweeps",
         shows: "in the simulator, each disk fault has the effect in its table, log directories fail alone, and only dead brokers are fenced",
-        command: &["cargo", "test", "--workspace", "--test=disk_faults", "--test=fencing", "--test=log_directories"],
+        command: &[
+            "cargo",
+            "test",
+            "--workspace",
+            "--test=disk_faults",
+            "--test=fencing",
+            "--test=log_directories",
+        ],
     },
     Section {
         name: "double-run",

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 /// The programs that the tests need, each with its Debian package.
-const PROGRAMS: [(&str, &str); 1] = [("kcat", "kcat")];
+const PROGRAMS: [(&str, &str); 2] = [("kcat", "kcat"), ("openssl", "openssl")];
 
 /// Runs all tests of the workspace. The error names missing programs or says that a test failed.
 pub fn run(root: &Path) -> Result<(), String> {

@@ -6,9 +6,9 @@ use milena_types::ErrorCode;
 
 use super::Task;
 use super::codec::Rejection;
-use crate::security::Role;
 use crate::clients::ClientSettings;
 use crate::failure::Failure;
+use crate::security::Role;
 use crate::store::{default_replication_factor, ensure_topic};
 use crate::validate::DEAD_LETTERS;
 

@@ -14,8 +14,8 @@ use milena_types::Instant;
 use super::codec::{Codec, Rejection};
 use super::dead_letters::DeadLetters;
 use super::{Task, sink_group};
-use crate::security::Role;
 use crate::failure::{Failure, unavailable};
+use crate::security::Role;
 use crate::topic_creation::whole_match;
 
 /// A sink is flushed when no record has come for this long.
