@@ -91,7 +91,8 @@ pub async fn run(runtime: &Runtime, asked: FormatNode) -> Result<(), Problem> {
         let which = if left_out.is_empty() { "directories" } else { "others" };
         output::line(format_args!("all {which} are already formatted"));
     }
-    if !asked.add_scram.is_empty() && !(config.roles.controller && formatted.iter().any(|one| one.metadata)) {
+    let has_metadata_log = config.roles.controller && formatted.iter().any(|one| one.metadata);
+    if !asked.add_scram.is_empty() && !has_metadata_log {
         output::line(
             "--add-scram has no effect here: it counts only when a controller of a new cluster is formatted",
         );
