@@ -98,7 +98,10 @@ fn followed(trace: &[Event]) -> &'static str {
     let first = |kind| trace.iter().find(|event| event.kind == kind).expect("it came").at_ns;
     let during_ns = first("fault")..first("heal");
     let during = || trace.iter().filter(|event| during_ns.contains(&event.at_ns));
-    let logged = || during().filter(|event| matches!(event.data, Data::Logged(_)));
+    // every start warns of the open listeners
+    let is_warning =
+        |event: &&Event| matches!(&event.data, Data::Logged(module) if module != "milena::security");
+    let logged = || during().filter(is_warning);
     let says = |what: &str| logged().any(|event| event.detail.contains(what));
     match during().find(|event| event.kind == "ended").map(|event| &*event.detail) {
         Some(end) if end.contains("is damaged at offset") => return "needs-copy",
