@@ -173,7 +173,7 @@ pub(super) fn normalized(mut metadata: Metadata) -> Metadata {
 
 impl Consumer {
     pub(super) fn static_member(&self, instance_id: Option<&Str>) -> Option<&Member> {
-        self.members.get(self.index.instances.get(instance_id?)?).map(|member| &**member)
+        self.members.get(self.index.instances.get(instance_id?)?.keys().next()?).map(|member| &**member)
     }
 
     /// The member that sent a request. Of several with the same instance id, only the current one counts.

@@ -69,8 +69,8 @@ pub(crate) struct Consumer {
 /// What follows from the members, so that a heartbeat need not visit them all.
 #[derive(Clone, PartialEq, Default, Debug)]
 struct Index {
-    /// The member id of each static member, by instance id.
-    instances: BTreeMap<Str, Str>,
+    /// The member id of each static member, by instance id. Only a damaged log gives one instance several.
+    instances: BTreeMap<Str, Counts<Str>>,
     /// The partitions that are assigned or being revoked.
     owned: Counts<Partition>,
     topics: Counts<Str>,
@@ -104,11 +104,13 @@ impl Index {
 
     /// Adds a member with the `step` 1, or removes it with -1.
     fn count(&mut self, member: &Member, step: isize) {
-        match &member.metadata.instance_id {
-            Some(instance_id) if step > 0 => self.instances.insert(instance_id.clone(), member.id.clone()),
-            Some(instance_id) => self.instances.remove(instance_id),
-            None => None,
-        };
+        if let Some(instance_id) = &member.metadata.instance_id {
+            let members = self.instances.entry(instance_id.clone()).or_default();
+            count(members, [member.id.clone()], step);
+            if members.is_empty() {
+                self.instances.remove(instance_id);
+            }
+        }
         count(&mut self.owned, member.current.owned(), step);
         count(&mut self.topics, member.metadata.subscribed_topic_names.iter().cloned(), step);
         count(&mut self.patterns, member.pattern().cloned(), step);
