@@ -409,7 +409,8 @@ impl Running<'_> {
             self.timer = Box::pin(std::future::pending());
             return true;
         }
-        if self.client_waits() {
+        // with a full buffer, a muted connection cannot see that its client has left, and a mute can last for days
+        if self.is_busy() || (self.muted.is_some() && self.cutter.space_ahead().is_some()) {
             self.last_active = now;
         }
         if now.since(self.last_active) >= self.limits.idle {
@@ -428,10 +429,14 @@ impl Running<'_> {
     /// Whether the client is waiting for the server. Such a connection is not idle; one whose client does not
     /// read its replies is.
     fn client_waits(&self) -> bool {
+        self.is_busy() || self.muted.is_some()
+    }
+
+    /// Whether a request runs or waits for memory.
+    fn is_busy(&self) -> bool {
         self.call.is_some()
             || self.barrier.is_some()
             || self.claim.is_some()
-            || self.muted.is_some()
             || (self.outbox.in_flight() > 0 && self.outbox.is_sent())
     }
 

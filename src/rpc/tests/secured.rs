@@ -43,7 +43,7 @@ pub fn properties(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
 }
 
 /// Answers Metadata at once. Produce is answered after its `timeout_ms`; with `acks=0`, it mutes the connection for
-/// that time instead.
+/// that time instead, and with `acks=2` it also reports that throttle time.
 pub struct Recorder {
     runtime: Runtime,
     /// Each request as `Api by principal`.
@@ -75,6 +75,12 @@ impl Recorder {
                 if produce.acks == 0 {
                     request.connection.mute_until(until);
                     return Reply::Nothing.into();
+                }
+                if produce.acks == 2 {
+                    request.connection.mute_until(until);
+                    let throttled =
+                        ProduceResponse { throttle_time_ms: produce.timeout_ms, ..Default::default() };
+                    return Reply::of(ticket, &throttled).into();
                 }
                 let wait = self.runtime.sleep_until(until);
                 return Call::pipelined(Box::pin(async move {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use milena_rpc::{Limits, ListenerSecurity};
+use milena_rpc::{Limits, ListenerSecurity, RpcError};
 use milena_wire::messages::metadata_request::MetadataRequest;
 use milena_wire::messages::produce_request::ProduceRequest;
 
@@ -29,6 +29,31 @@ fn a_muted_connection_starts_no_request_and_is_not_idle() {
     assert!(test.calls().is_empty() && test.raw().is_served());
     test.world.advance(SECOND);
     assert!(raw.frame().is_some() && raw.is_served());
+}
+
+#[test]
+fn a_muted_connection_with_a_full_buffer_is_closed_as_idle() {
+    let limits = Limits { idle: 5 * SECOND, ..Limits::default() };
+    let test = Secured::on(World::new(), PORT, limits, ListenerSecurity::default());
+    let raw = muted(&test);
+    raw.push(&encoded(12, &MetadataRequest::default()).repeat(5000));
+    test.world.advance(4 * SECOND);
+    assert_eq!(test.server.connections(), 1);
+    test.world.advance(SECOND);
+    assert_eq!(test.server.connections(), 0);
+}
+
+#[test]
+fn a_client_waits_out_a_throttle_that_it_was_told_of() {
+    let test = Secured::new(ListenerSecurity::default());
+    let client = test.client("localhost", &[]).unwrap();
+    let produce = |acks| ProduceRequest { acks, timeout_ms: 100_000, ..Default::default() };
+    let (throttled, slow) = test.world.run(async move {
+        client.call(&produce(2)).await.unwrap();
+        (client.call(&MetadataRequest::default()).await, client.call(&produce(1)).await)
+    });
+    assert!(throttled.is_ok(), "{throttled:?}");
+    assert!(matches!(slow, Err(RpcError::TimedOut { .. })), "{slow:?}");
 }
 
 #[test]

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder};
 
 /// A request, response, header or record of Kafka.
-pub trait Message: Default + Clone + Debug + PartialEq {
+pub trait Message: Default + Clone + Debug + PartialEq + 'static {
     /// Kafka's name of the message.
     const NAME: &'static str;
     /// The versions that can be encoded and decoded, including unstable ones.

@@ -317,7 +317,7 @@ impl ConnectionTask<'_> {
     }
 
     fn poll_timer(&mut self, cx: &mut Context<'_>) -> Result<bool, RpcError> {
-        // both lists are sorted by deadline, because all requests have the same timeout
+        // the oldest request is answered first, so its deadline counts
         let reply = self.waiting.front().map(|waiting| waiting.until);
         let taken = self.unanswered.first().map(|(until, _)| *until);
         let Some(until) = reply.into_iter().chain(taken).min() else { return Ok(false) };
@@ -329,9 +329,25 @@ impl ConnectionTask<'_> {
         if self.runtime.clock.now() < until {
             return Ok(true);
         }
+        if self.extend_for_throttle() {
+            return Ok(true);
+        }
         let span = self.config.request_timeout.as_secs_f64();
         let lacks = if reply == Some(until) { "no reply" } else { "the server did not read a request" };
         Err(RpcError::TimedOut { what: format!("{lacks} within {span} s") })
+    }
+
+    /// A broker starts no request of a client that it has throttled, so its silence is no failure. A new connection
+    /// would evade the quota, and a retry could write records twice. Returns whether the deadlines were moved.
+    fn extend_for_throttle(&mut self) -> bool {
+        let throttle = self.state.with_now(|state| std::mem::take(&mut state.throttle));
+        if throttle.is_zero() {
+            return false;
+        }
+        let deadline = self.runtime.clock.now().after(throttle.max(self.config.request_timeout));
+        let replies = self.waiting.iter_mut().map(|waiting| &mut waiting.until);
+        replies.chain(self.unanswered.iter_mut().map(|(until, _)| until)).for_each(|until| *until = deadline);
+        true
     }
 }
 

@@ -8,6 +8,7 @@ mod login;
 mod security;
 mod versions;
 
+use std::any::Any;
 use std::fmt;
 use std::future::Future;
 use std::marker::PhantomData;
@@ -22,6 +23,8 @@ use milena_runtime::{Lane, Runtime, Shared};
 use milena_types::ErrorCode;
 use milena_wire::messages::api_versions_request::ApiVersionsRequest;
 use milena_wire::messages::api_versions_response::ApiVersionsResponse;
+use milena_wire::messages::fetch_response::FetchResponse;
+use milena_wire::messages::produce_response::ProduceResponse;
 use milena_wire::{ApiKey, Piece, Request, Str, frame};
 
 use connection_task::{Expects, Outgoing};
@@ -39,7 +42,7 @@ pub struct RpcConfig {
     /// The timeout for connecting, including TLS, the negotiation of versions and SASL.
     pub connect_timeout: Duration,
     /// The timeout for a reply, and for sending a request that gets none. After it, the connection is closed,
-    /// because replies arrive in order.
+    /// because replies arrive in order. It is extended after a response to Produce or Fetch with a throttle time.
     pub request_timeout: Duration,
     /// The maximum size of a reply in bytes.
     pub max_frame_bytes: usize,
@@ -84,6 +87,8 @@ struct State {
     is_established: bool,
     /// Set if the SASL session expires.
     renewal: Option<Renewal>,
+    /// The throttle time of the last response to Produce or Fetch, until it has extended a timeout.
+    throttle: Duration,
 }
 
 impl RpcClient {
@@ -111,7 +116,13 @@ impl RpcClient {
                 connection = login::start_tls(runtime, tls, connection, host, port).await?;
             }
             let (queue, requests) = mpsc::channel(config.max_in_flight.max(1));
-            let state = State { next_correlation: 0, broken: None, is_established: false, renewal: None };
+            let state = State {
+                next_correlation: 0,
+                broken: None,
+                is_established: false,
+                renewal: None,
+                throttle: Duration::ZERO,
+            };
             let state = runtime.shared(state);
             let task =
                 connection_task::run(runtime.clone(), connection, requests, state.clone(), config.clone());
@@ -282,7 +293,18 @@ impl<R: Request> Future for Pending<R> {
         let Ok(mut reply) = reply else { return Poll::Ready(Err(why_broken(&self.state))) };
         Poll::Ready((|| {
             frame::decode_response_header(&mut reply, R::KEY, self.version)?;
-            Ok(milena_wire::decode::<R::Response>(reply, self.version)?)
+            let response = milena_wire::decode::<R::Response>(reply, self.version)?;
+            if let Some(throttle) = throttle_time(&response) {
+                self.state.with_now(|state| state.throttle = throttle);
+            }
+            Ok(response)
         })())
     }
+}
+
+/// The throttle time of the responses to which byte rates apply. It can be far longer than a request timeout.
+fn throttle_time(response: &dyn Any) -> Option<Duration> {
+    let of_produce = response.downcast_ref().map(|it: &ProduceResponse| it.throttle_time_ms);
+    let millis = of_produce.or(response.downcast_ref().map(|it: &FetchResponse| it.throttle_time_ms))?;
+    Some(Duration::from_millis(millis.try_into().unwrap_or(0)))
 }
