@@ -43,9 +43,13 @@ impl Windows {
     }
 }
 
-/// The amounts of the last samples, oldest first.
 #[derive(Default)]
-pub(super) struct Rate(VecDeque<Sample>);
+pub(super) struct Rate {
+    /// Oldest first.
+    samples: VecDeque<Sample>,
+    /// An amount that takes longer to pay for than the samples remember it, and since when it is owed.
+    debt: Option<(f64, Instant)>,
+}
 
 struct Sample {
     start: Instant,
@@ -56,17 +60,29 @@ struct Sample {
 impl Rate {
     pub(super) fn record(&mut self, windows: Windows, amount: f64, now: Instant) {
         self.expire(windows, now);
-        match self.0.back_mut().filter(|sample| now.since(sample.start) < windows.size) {
+        match self.samples.back_mut().filter(|sample| now.since(sample.start) < windows.size) {
             Some(sample) => (sample.last, sample.amount) = (now, sample.amount + amount),
-            None => self.0.push_back(Sample { start: now, last: now, amount }),
+            None => self.samples.push_back(Sample { start: now, last: now, amount }),
         }
+    }
+
+    pub(super) fn owe(&mut self, amount: f64, now: Instant) {
+        self.debt = Some((amount, now));
+    }
+
+    /// How long it still takes to pay the debt at `limit` per second.
+    pub(super) fn owed(&mut self, limit: f64, now: Instant) -> Duration {
+        let seconds =
+            self.debt.map_or(0.0, |(amount, since)| amount / limit - now.since(since).as_secs_f64());
+        self.debt.take_if(|_| seconds <= 0.0);
+        throttle_time(seconds)
     }
 
     /// How long the client must pause so that its rate, with `more` added, falls to `limit` per second.
     pub(super) fn excess(&mut self, windows: Windows, limit: f64, more: f64, now: Instant) -> Duration {
         self.expire(windows, now);
-        let amount = more + self.0.iter().map(|sample| sample.amount).sum::<f64>();
-        let mut period = self.0.front().map_or(Duration::ZERO, |oldest| now.since(oldest.start));
+        let amount = more + self.samples.iter().map(|sample| sample.amount).sum::<f64>();
+        let mut period = self.samples.front().map_or(Duration::ZERO, |oldest| now.since(oldest.start));
         if period < windows.shortest() {
             // whole samples are added, so the period still grows with the current one
             let started = period.as_secs_f64() % windows.size.as_secs_f64();
@@ -76,8 +92,8 @@ impl Rate {
     }
 
     fn expire(&mut self, windows: Windows, now: Instant) {
-        while self.0.front().is_some_and(|oldest| now.since(oldest.last) >= windows.all()) {
-            self.0.pop_front();
+        while self.samples.front().is_some_and(|oldest| now.since(oldest.last) >= windows.all()) {
+            self.samples.pop_front();
         }
     }
 }

@@ -94,7 +94,14 @@ fn a_withheld_fetch_costs_nothing_and_an_oversized_one_is_paid_afterwards() {
     assert_eq!(usage.fetch(&limit, 3_000, at(0)), FetchVerdict::Withhold(ms(1_000)));
     assert_eq!(usage.fetch(&limit, 2_000, at(0)), FetchVerdict::Send(ms(0)));
     assert_eq!(usage.fetch(&limit, 30_000, at(20_000)), FetchVerdict::Send(ms(30_000)));
-    assert_eq!(usage.fetch(&limit, 30_000, at(20_000)), FetchVerdict::Withhold(ms(20_000)));
+    assert_eq!(usage.fetch(&limit, 30_000, at(20_000)), FetchVerdict::Withhold(ms(30_000)));
+    assert_eq!(
+        usage.fetch(&limit, 1, at(32_000)),
+        FetchVerdict::Withhold(ms(18_000)),
+        "no sample has it now"
+    );
+    let raised = Limit { rate: 3000.0, ..limit };
+    assert_eq!(usage.fetch(&raised, 1, at(32_000)), FetchVerdict::Send(ms(0)));
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use milena_types::Instant;
 
-use super::rate::{Rate, Windows, throttle_time};
+use super::rate::{Rate, Windows};
 use super::recent::{Recent, name_bytes};
 use super::{Entity, Kind, Limit};
 
@@ -53,11 +53,15 @@ impl Usage {
         let (windows, never_fits) = (self.windows, bytes > self.fetch_bytes_max(limit));
         let (rate, bytes) = (self.rate(Kind::Fetch, limit, now), bytes as f64);
         let excess = rate.excess(windows, limit.rate, if never_fits { 0.0 } else { bytes }, now);
+        let excess = excess.max(rate.owed(limit.rate, now));
         if !excess.is_zero() {
             return FetchVerdict::Withhold(excess);
         }
         rate.record(windows, bytes, now);
-        FetchVerdict::Send(if never_fits { throttle_time(bytes / limit.rate) } else { Duration::ZERO })
+        if never_fits {
+            rate.owe(bytes, now);
+        }
+        FetchVerdict::Send(rate.owed(limit.rate, now))
     }
 
     fn record(&mut self, kind: Kind, limit: &Limit, amount: f64, now: Instant) -> Duration {
