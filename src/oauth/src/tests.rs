@@ -31,7 +31,7 @@ impl Clock for ManualClock {
     }
 }
 
-/// Gives one answer to every request, and records the targets and bodies.
+/// Gives one answer to every request, and records the targets and bodies. With the status 0, it never answers.
 struct Provider {
     answer: Shared<(u16, String)>,
     requests: Shared<Vec<String>>,
@@ -43,6 +43,9 @@ impl Service for Provider {
             all.push(format!("{} {}", request.uri(), String::from_utf8_lossy(request.body())))
         });
         let (status, body) = self.answer.with_now(|answer| answer.clone());
+        if status == 0 {
+            return Box::pin(std::future::pending());
+        }
         Box::pin(async move { response(StatusCode::from_u16(status).unwrap(), "application/json", body) })
     }
 
@@ -146,6 +149,26 @@ fn a_token_is_reused_renewed_in_time_and_kept_while_the_provider_is_down() {
             refused.to_string().ends_with("/realm/ answered 401 Unauthorized (invalid_client)"),
             "{refused}"
         );
+    });
+}
+
+#[test]
+fn a_provider_that_hangs_does_not_hold_back_a_valid_token() {
+    with_provider("", async |world| {
+        let client = world.client("any");
+        world.answer(200, r#"{"access_token":"first","expires_in":100}"#);
+        assert_eq!(token_of(&client).await.unwrap(), "first");
+        world.answer(0, "");
+        world.pass(80);
+        let patience = async {
+            world.pass(1);
+            // less than the time after which the provider's server gives up
+            world.real.sleep(Duration::from_secs(5)).await;
+        };
+        milena_runtime::select! {
+            token = token_of(&client) => assert_eq!(token.unwrap(), "first"),
+            () = patience => panic!("the login still waits for the provider"),
+        }
     });
 }
 

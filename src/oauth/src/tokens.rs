@@ -1,13 +1,14 @@
 //! Gets a client's tokens: with the client credentials grant (RFC 6749, section 4.4), or from a file that
 //! another program keeps current.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use milena_http::encode;
 use milena_runtime::sync::{Mutex, oneshot};
-use milena_runtime::{BoxFuture, Lane, Runtime};
+use milena_runtime::{BoxFuture, Lane, Runtime, Shared};
 use milena_security::sasl::{ClientError, SaslClient, SettingsError, TokenSource, expiry_of_jwt};
 use milena_types::Instant;
 use serde_json::Value;
@@ -20,6 +21,8 @@ const DEFAULT_LIFETIME: Duration = Duration::from_secs(60);
 const MAX_LIFETIME: Duration = Duration::from_secs(24 * 3600);
 /// The pause between attempts to replace a token that is still valid.
 const RENEWAL_PAUSE: Duration = Duration::from_secs(10);
+/// How long a login waits for a new token while the last one is valid. Voters connect with a timeout of 2 s.
+const RENEWAL_WAIT: Duration = Duration::from_millis(500);
 
 /// Gives `client` the source of tokens that its settings name. Any other client is returned as it is. Nothing
 /// is requested before the first login.
@@ -41,9 +44,12 @@ pub fn attach(runtime: &Runtime, client: SaslClient) -> Result<SaslClient, Setti
         )?,
         form: format!("grant_type=client_credentials{scope}").into(),
         refresh_factor: settings.refresh_factor,
+        last: runtime.shared(None),
     };
-    Ok(client
-        .with_token_source(Arc::new(RemoteTokens { endpoint: Arc::new(endpoint), last: Arc::default() })))
+    Ok(client.with_token_source(Arc::new(RemoteTokens {
+        endpoint: Arc::new(endpoint),
+        requesting: Arc::default(),
+    })))
 }
 
 struct TokenFile(Location);
@@ -64,12 +70,13 @@ struct TokenEndpoint {
     location: Location,
     form: Bytes,
     refresh_factor: f64,
+    last: Shared<Option<Issued>>,
 }
 
 struct RemoteTokens {
     endpoint: Arc<TokenEndpoint>,
     /// Locked during a request, so that connections that start together share one token.
-    last: Arc<Mutex<Option<Issued>>>,
+    requesting: Arc<Mutex<()>>,
 }
 
 struct Issued {
@@ -96,35 +103,57 @@ impl TokenEndpoint {
         Ok(Issued { token: token.to_owned(), renew, expires: now.monotonic.after(lifetime) })
     }
 
-    /// Replaces `last`, or keeps it if that fails while it is still valid.
-    async fn renew(&self, last: &mut Option<Issued>) -> Result<String, ClientError> {
-        let error = match self.request().await {
-            Ok(issued) => return Ok(last.insert(issued).token.clone()),
-            Err(error) => error,
-        };
+    /// The last token, unless the time that `end` picks has come.
+    fn last_before(&self, end: fn(&Issued) -> Instant) -> Option<String> {
         let now = self.runtime.clock.now();
-        let Some(issued) = last.as_mut().filter(|issued| now < issued.expires) else { return Err(error) };
-        tracing::warn!(%error, "no new token was issued; the last one stays in use until it expires");
-        issued.renew = now.after(RENEWAL_PAUSE).min(issued.expires);
-        Ok(issued.token.clone())
+        self.last.with_now(|last| {
+            last.as_ref().filter(|issued| now < end(issued)).map(|issued| issued.token.clone())
+        })
+    }
+
+    /// Replaces the last token, or keeps it if that fails while it is still valid.
+    async fn renew(&self) -> Result<String, ClientError> {
+        let (answer, now) = (self.request().await, self.runtime.clock.now());
+        self.last.with_now(|last| {
+            let error = match answer {
+                Ok(issued) => return Ok(last.insert(issued).token.clone()),
+                Err(error) => error,
+            };
+            let Some(issued) = last.as_mut().filter(|issued| now < issued.expires) else { return Err(error) };
+            tracing::warn!(%error, "no new token was issued; the last one stays in use until it expires");
+            issued.renew = now.after(RENEWAL_PAUSE).min(issued.expires);
+            Ok(issued.token.clone())
+        })
+    }
+}
+
+impl RemoteTokens {
+    async fn renewed(&self) -> Result<String, ClientError> {
+        let (endpoint, requesting) = (self.endpoint.clone(), self.requesting.clone().lock_owned().await);
+        if let Some(token) = endpoint.last_before(|issued| issued.renew) {
+            return Ok(token);
+        }
+        // a task, so that the next login gets the token if this one times out; voters may wait for it
+        let (sender, receiver) = oneshot::channel();
+        self.endpoint.runtime.spawn(Lane::Control, "token request", async move {
+            let _ = sender.send(endpoint.renew().await);
+            drop(requesting);
+        });
+        receiver.await.unwrap_or_else(|_| Err(ClientError::Unavailable("the client is closing".to_owned())))
     }
 }
 
 impl TokenSource for RemoteTokens {
     fn token(&self) -> BoxFuture<'_, Result<String, ClientError>> {
         Box::pin(async {
-            let (endpoint, mut last) = (self.endpoint.clone(), self.last.clone().lock_owned().await);
-            if let Some(issued) = last.as_ref().filter(|issued| endpoint.runtime.clock.now() < issued.renew) {
-                return Ok(issued.token.clone());
+            let mut renewed = pin!(self.renewed());
+            if let Ok(answer) = self.endpoint.runtime.timeout(RENEWAL_WAIT, &mut renewed).await {
+                return answer;
             }
-            // a task, so that the next login gets the token if this one times out; voters may wait for it
-            let (sender, receiver) = oneshot::channel();
-            self.endpoint.runtime.spawn(Lane::Control, "token request", async move {
-                let _ = sender.send(endpoint.renew(&mut last).await);
-            });
-            receiver
-                .await
-                .unwrap_or_else(|_| Err(ClientError::Unavailable("the client is closing".to_owned())))
+            match self.endpoint.last_before(|issued| issued.expires) {
+                Some(token) => Ok(token),
+                None => renewed.await,
+            }
         })
     }
 }
