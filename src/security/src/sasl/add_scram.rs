@@ -73,6 +73,10 @@ impl FromStr for AddScram {
             (Some(password), _) => Password::Clear((*password).to_owned()),
             (None, None) => return Err("password or saltedpassword is missing".to_owned()),
             (None, Some(_)) if salt.is_none() => return Err("saltedpassword needs salt".to_owned()),
+            // an empty one would let anyone log in
+            (None, Some(salted)) if salted.len() != mechanism.hash_len() => {
+                return Err(format!("saltedpassword must have {} bytes", mechanism.hash_len()));
+            }
             (None, Some(salted)) => Password::Salted(salted),
         };
         Ok(AddScram { mechanism, name: (*name).to_owned(), salt, iterations, password })

@@ -229,6 +229,7 @@ fn errors_of_add_scram_show_no_password() {
         "password=hunter2",
         "name=a,password=hunter2,iterations=1",
         "name=a,saltedpassword=hunter2",
+        "name=a,salt=c2FsdA==,saltedpassword=",
         "name=a",
     ] {
         let error = format!("SCRAM-SHA-256=[{list}]").parse::<AddScram>().unwrap_err();
