@@ -34,7 +34,13 @@ impl SecuritySettings {
 
     /// Whether `key` starts like a security key, but Kafka has no such key. It has no effect.
     pub fn is_misspelt(key: &str) -> bool {
-        let only_of_clients = ["security.protocol", "sasl.mechanism", "sasl.username", "sasl.password"];
+        let only_of_clients = [
+            "security.protocol",
+            "sasl.mechanism",
+            "sasl.username",
+            "sasl.password",
+            "sasl.oauthbearer.header.urlencode",
+        ];
         SecuritySettings::is_key(key) && broker_key(key).is_none() && !only_of_clients.contains(&key)
     }
 
@@ -170,5 +176,12 @@ mod tests {
         let more =
             [("security.protocol", "SASL_PLAINTEXT"), ("sasl.mechanism", "PLAIN")].into_iter().collect();
         assert!(settings.overridden_by(&more).parse().unwrap().sasl.is_some());
+    }
+
+    #[test]
+    fn keys_that_only_clients_have_are_not_misspelt() {
+        let keys =
+            ["sasl.oauthbearer.header.urlencode", "sasl.mechanism", "ssl.key.password", "sasl.mechanisn"];
+        assert_eq!(keys.map(SecuritySettings::is_misspelt), [false, false, false, true]);
     }
 }
