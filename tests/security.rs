@@ -79,6 +79,19 @@ fn write_files(folder: &Path) -> u16 {
 }
 
 #[test]
+fn a_command_warns_of_a_system_property_in_its_jaas_file() {
+    let scratch = Scratch::new("jaas");
+    let folder = scratch.path();
+    fs::write(folder.join("client"), "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN").unwrap();
+    // without a user name, the command ends before it connects
+    fs::write(folder.join("jaas"), "KafkaClient { PlainLoginModule required password=\"${pw}\"; };").unwrap();
+    let mut command = milena(&["topic", "list", "--command-config", "client"]);
+    command.env("KAFKA_OPTS", "-Djava.security.auth.login.config=jaas");
+    let errors = run(&mut command, folder, "").unwrap_err();
+    assert!(errors.contains("system properties are not supported"), "{errors}");
+}
+
+#[test]
 fn users_can_do_what_their_acls_allow_and_nothing_else() {
     let scratch = Scratch::new("security");
     let folder = scratch.path();

@@ -6,6 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use milena_client::{ClientConfig, HostPort, SecuritySettings};
 use milena_config::{ConfigSources, EnvironmentSettings, read_properties, resolve_providers};
+use milena_security::sasl::Jaas;
 
 use super::sources::{self, LocalSources};
 use super::{Problem, text};
@@ -95,6 +96,13 @@ impl ClientFile {
         {
             let bytes = sources::read(path).map_err(|error| format!("the JAAS file {path}: {error}"))?;
             let text = text::decode(&bytes).ok_or_else(|| format!("the JAAS file {path} is not UTF-8"))?;
+            if Jaas::parse(&text).is_ok_and(|jaas| jaas.has_placeholder()) {
+                // no error, since the value may be in the section of a server
+                output::problem(format!(
+                    "the JAAS file {path} has a value with ${{…}}, which is used as it stands: Java's system \
+                     properties are not supported"
+                ));
+            }
             self.values.insert(JAAS.to_owned(), text);
         }
         Ok(())

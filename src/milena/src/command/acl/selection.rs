@@ -26,8 +26,8 @@ pub struct Selection {
     /// A delegation token
     #[arg(long, value_name = "ID")]
     delegation_token: Vec<String>,
-    /// The owner of delegation tokens
-    #[arg(long, value_name = "PRINCIPAL", value_parser = parse_principal)]
+    /// The owner of delegation tokens, or * for all
+    #[arg(long, value_name = "PRINCIPAL", value_parser = parse_owner)]
     user_principal: Vec<String>,
     /// The cluster
     #[arg(long)]
@@ -63,6 +63,11 @@ fn parse_principal(text: &str) -> Result<String, &'static str> {
         Some((kind, name)) if !kind.is_empty() && !name.is_empty() => Ok(text.to_owned()),
         _ => Err("expected a name, or a principal such as User:ann"),
     }
+}
+
+/// As the name of a resource, the wildcard has no `User:` before it.
+fn parse_owner(text: &str) -> Result<String, &'static str> {
+    if text == WILDCARD { Ok(text.to_owned()) } else { parse_principal(text) }
 }
 
 fn parse_operation(text: &str) -> Result<Operation, &'static str> {
@@ -146,6 +151,10 @@ impl Selection {
             return Err(format!(
                 "no topic matches `{name}`: * stands only alone; for a prefix, use --prefixed without it"
             ));
+        }
+        let is_legal = |byte: u8| byte.is_ascii_alphanumeric() || b"._-*".contains(&byte);
+        if let Some(name) = self.topic.iter().find(|name| !name.bytes().all(is_legal)) {
+            return Err(format!("no topic can have the name `{name}`; for several topics, repeat --topic"));
         }
         let acl = |filter: AclFilter| AclBinding {
             resource_type: filter.resource_type,
@@ -238,10 +247,19 @@ mod tests {
     }
 
     #[test]
+    fn the_wildcard_stands_for_all_owners_of_tokens() {
+        assert_eq!(
+            allowed("ann --user-principal * --user-principal bob -o create-tokens").unwrap(),
+            "CreateTokens:Literal:* CreateTokens:Literal:User:bob"
+        );
+    }
+
+    #[test]
     fn acls_that_could_never_apply_are_refused() {
         for (line, reason) in [
             ("user:ann --topic t -o read", "with this case"),
             ("ann --topic t* -o read", "use --prefixed"),
+            ("ann --topic orders,payments -o read", "repeat --topic"),
             ("ann --group g -o write", "a Group has no operation Write"),
             ("ann --topic t -o read --host example.com", "host names never match"),
             ("ann --topic t", "say what for"),
