@@ -8,6 +8,7 @@ import signal
 import subprocess
 import sys
 import time
+from pathlib import Path
 
 import changes
 from support import JSON, Broker, Postgres, Worker, expect, scratch, until
@@ -56,6 +57,7 @@ def certificates(folder):
     for name, more in (("ca", ""), ("other", ""), ("server", f"{signed} -addext subjectAltName=IP:127.0.0.1"), ("holder", signed)):
         openssl(f"req -x509 -newkey rsa:2048 -nodes -subj /CN={name} -keyout {name}.key -out {name}.crt {more}")
     openssl("pkcs8 -topk8 -in holder.key -outform DER -passout pass:hunter -out holder.pk8")
+    openssl("pkcs8 -topk8 -in holder.key -outform DER -nocrypt -out plain.pk8")
     openssl("pkcs12 -export -in holder.crt -inkey holder.key -passout pass:hunter -out holder.p12")
     if os.getuid() == 0:
         shutil.chown(f"{folder}/server.key", "postgres")
@@ -80,6 +82,8 @@ def encryption():
         ({"sslmode": "verify-ca", "sslrootcert": f"{folder}/other.crt"}, "TLS to Postgres failed"), ({**full, "sslrootcert": f"{folder}/none"}, f"{folder}/none"),
         ({**full, "user": "holder"}, "client certificate"), ({**full, **holder, "sslkey": f"{folder}/holder.key", "sslpassword": ""}, None),
         ({**full, **holder, "sslkey": f"{folder}/holder.pk8"}, None), ({**full, **holder, "sslcert": "", "sslkey": f"{folder}/holder.p12"}, None),
+        ({**full, **holder, "sslkey": f"{folder}/plain.pk8"}, None),
+        ({"sslmode": "require", "sslfactory": "org.postgresql.ssl.DefaultJavaSSLFactory"}, "TLS to Postgres failed"),
     ]  # fmt: skip
     for number, (keys, refusal) in enumerate(cases):
         name, keys = f"tls{number}", {f"database.{key}": value for key, value in {"user": "secure", "password": "hunter", **keys}.items()}
@@ -243,6 +247,10 @@ def row_security():
     postgres.sql("ALTER ROLE reader BYPASSRLS")
     worker.put("hidden", config)
     wait_for_events("hidden", "r1")
+    until("it streams", lambda: postgres.is_streaming("hidden"))
+    postgres.sql(f"ALTER ROLE reader NOBYPASSRLS; ALTER TABLE t ADD note text; UPDATE t SET note = {changes.LONG}", "hidden")
+    postgres.sql("UPDATE t SET id = 2", "hidden")
+    until("the log names the hidden value", lambda: worker.check("hidden") and "cannot be read (SQLSTATE 42501)" in Path(worker.log).read_text("utf-8"))
     stop("hidden")
 
 

@@ -8,9 +8,9 @@ use milena_tls::TlsConnector;
 
 use crate::frame::{Failure, Result};
 
-/// The names of the parameters in a URL. Debezium's keys have `database.` before them.
-pub const PARAMETERS: [&str; 6] =
-    ["sslmode", "sslrootcert", "sslcert", "sslkey", "sslpassword", "sslfactory"];
+/// The names of the parameters in a URL. Debezium's keys have `database.` or `driver.` before them.
+pub const PARAMETERS: [&str; 8] =
+    ["ssl", "sslmode", "sslrootcert", "sslcert", "sslkey", "sslpassword", "sslfactory", "channelBinding"];
 
 /// `sslmode`, from the least to the most secure.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
@@ -28,6 +28,8 @@ pub enum Mode {
 #[derive(Clone, PartialEq, Default)]
 pub struct Tls {
     pub mode: Mode,
+    /// Whether the server's certificate must come from a trusted CA.
+    verifies: bool,
     roots: Option<String>,
     certificate: Option<String>,
     key: Option<String>,
@@ -39,9 +41,16 @@ impl Tls {
     pub fn read(
         get: impl Fn(&str) -> Option<String>,
     ) -> std::result::Result<Tls, (&'static str, &'static str)> {
-        let [mode, roots, certificate, key, password, factory] =
+        let [ssl, mode, roots, certificate, key, password, factory, binding] =
             PARAMETERS.map(|name| get(name).filter(|value| !value.is_empty()));
+        if binding.as_deref() == Some("require") {
+            return Err(("channelBinding", "channelBinding=require is not supported"));
+        }
+        let factory = factory.as_ref().map(|class| class.strip_prefix("org.postgresql.ssl."));
+        let is_demanded = ssl.is_some_and(|flag| !flag.eq_ignore_ascii_case("false"));
         let mode = match mode.map(|mode| mode.to_lowercase()).as_deref() {
+            None if is_demanded && factory == Some(Some("NonValidatingFactory")) => Mode::Require,
+            None if is_demanded => Mode::VerifyFull,
             Some("disable") => Mode::Disable,
             Some("allow") => Mode::Allow,
             Some("prefer") | None => Mode::Prefer,
@@ -55,7 +64,7 @@ impl Tls {
                 ));
             }
         };
-        match factory.as_ref().map(|class| class.strip_prefix("org.postgresql.ssl.")) {
+        match factory {
             None | Some(Some("LibPQFactory" | "DefaultJavaSSLFactory")) => {}
             Some(Some("NonValidatingFactory")) if mode <= Mode::Require => {}
             _ => return Err(("sslfactory", "this sslfactory is not supported; choose an sslmode instead")),
@@ -67,12 +76,14 @@ impl Tls {
         if certificate.is_some() && key.is_none() {
             return Err(("sslcert", "sslcert needs sslkey"));
         }
-        Ok(Tls { mode, roots, certificate, key, password })
+        // Java's own factory checks the certificate in every mode
+        let verifies = mode >= Mode::VerifyCa || factory == Some(Some("DefaultJavaSSLFactory"));
+        Ok(Tls { mode, verifies, roots, certificate, key, password })
     }
 
     /// The files are read for each connection, so that renewed ones are used.
     pub async fn connector(&self, runtime: &Runtime) -> Result<TlsConnector> {
-        let (verifies, password) = (self.mode >= Mode::VerifyCa, self.password.clone().map(Secret::new));
+        let (verifies, password) = (self.verifies, self.password.clone().map(Secret::new));
         let mut settings = TlsSettings {
             truststore_location: self.roots.clone().filter(|_| verifies),
             checks_host_name: self.mode == Mode::VerifyFull,
@@ -80,9 +91,8 @@ impl Tls {
             ..TlsSettings::default()
         };
         if let (Some(certificate), Some(key)) = (&self.certificate, &self.key) {
-            let label = if password.is_some() { "ENCRYPTED PRIVATE KEY" } else { "PRIVATE KEY" };
-            settings.keystore_certificate_chain = Some(pem(runtime, certificate, "CERTIFICATE").await?);
-            settings.keystore_key = Some(pem(runtime, key, label).await?);
+            settings.keystore_certificate_chain = Some(pem(runtime, certificate, |_| "CERTIFICATE").await?);
+            settings.keystore_key = Some(pem(runtime, key, key_label).await?);
         } else if self.key.is_some() {
             (settings.keystore_location, settings.keystore_password) = (self.key.clone(), password);
         }
@@ -97,11 +107,19 @@ pub fn unusable(reason: impl std::fmt::Display) -> Failure {
     Failure::Unusable(format!("TLS to Postgres failed: {reason}"))
 }
 
+/// A plain PKCS#8 key starts with its version, an encrypted one with the sequence that names its cipher.
+fn key_label(der: &[u8]) -> &'static str {
+    const INTEGER: u8 = 2;
+    let length_bytes = der.get(1).and_then(|length| length.checked_sub(0x80)).map_or(0, usize::from);
+    if der.get(2 + length_bytes) == Some(&INTEGER) { "PRIVATE KEY" } else { "ENCRYPTED PRIVATE KEY" }
+}
+
 /// The content of a file as PEM. The driver takes keys as DER, so many configurations have that.
-async fn pem(runtime: &Runtime, path: &str, label: &str) -> Result<Secret> {
+async fn pem(runtime: &Runtime, path: &str, label: fn(&[u8]) -> &'static str) -> Result<Secret> {
     let bytes =
         milena_tls::read_file(runtime, path).await.map_err(|error| unusable(format!("{path}: {error}")))?;
     Ok(Secret::new(String::from_utf8(bytes).unwrap_or_else(|der| {
+        let label = label(der.as_bytes());
         format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", STANDARD.encode(der.as_bytes()))
     })))
 }

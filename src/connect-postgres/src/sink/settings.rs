@@ -187,12 +187,13 @@ impl Settings {
 /// Fails without a problem if the URL is missing, which its key reports.
 fn login(flavor: Flavor, config: &Config) -> Result<Login, Option<Problem>> {
     let url = config.get("connection.url").ok_or(None)?;
-    // Confluent's sink passes other keys under `connection.` to the driver
-    let options = ["ssl", "currentSchema"].into_iter().chain(tls::PARAMETERS).filter_map(|name| {
+    // Confluent's sink passes other keys under `connection.` to the driver, where those in the URL win
+    let options = ["currentSchema"].into_iter().chain(tls::PARAMETERS).filter_map(|name| {
         let value = utf8_percent_encode(config.get(&format!("connection.{name}"))?, NON_ALPHANUMERIC);
-        Some(format!("&{name}={value}"))
+        Some(format!("{name}={value}&"))
     });
-    let url = format!("{url}{}{}", if url.contains('?') { "" } else { "?" }, options.collect::<String>());
+    let (place, query) = url.split_once('?').unwrap_or((url, ""));
+    let url = format!("{place}?{}{query}", options.collect::<String>());
     let user = config.get(flavor.choose("connection.user", "connection.username")).unwrap_or("");
     let password = config.0.get("connection.password").map_or("", String::as_str);
     super::url::login(&url, user, password)

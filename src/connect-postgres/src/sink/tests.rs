@@ -141,6 +141,10 @@ fn urls_are_read_as_by_the_driver_and_never_repeated() {
         .map(mode),
         [Mode::Prefer, Mode::VerifyFull, Mode::Disable, Mode::Require].map(Some)
     );
+    assert_eq!(mode("ssl=true&sslmode="), Some(Mode::VerifyFull));
+    let both =
+        config("connection.url=jdbc:postgresql:d?user=u&sslmode=verify-full connection.sslmode=prefer");
+    assert_eq!(Settings::read(Flavor::Confluent, &both).ok().unwrap().login.tls.mode, Mode::VerifyFull);
     for url in [
         "jdbc:mysql://h/d?",
         "jdbc:postgresql://h/d?ssl=true&sslfactory=own.Factory&",

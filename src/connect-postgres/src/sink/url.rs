@@ -50,13 +50,10 @@ pub fn login(url: &str, user: &str, password: &str) -> Result<Login, &'static st
             "password" => login.password = value,
             "currentSchema" => login.parameters.push(("search_path", value)),
             "options" => login.parameters.push(("options", value)),
-            "channelBinding" if value == "require" => return Err("channelBinding=require is not supported"),
+            "ssl" if value.is_empty() => others.extend([(name, "true".to_owned())]),
+            _ if value.is_empty() => {}
             _ => others.extend([(name, value)]),
         }
-    }
-    if others.get("ssl").is_some_and(|flag| !flag.eq_ignore_ascii_case("false")) {
-        let verifies = others.get("sslfactory").is_none_or(|class| !class.ends_with(".NonValidatingFactory"));
-        others.entry("sslmode").or_insert(if verifies { "verify-full" } else { "require" }.to_owned());
     }
     login.tls = Tls::read(|name| others.get(name).cloned()).map_err(|(_, reason)| reason)?;
     if login.user.is_empty() {

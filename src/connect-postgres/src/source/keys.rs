@@ -12,7 +12,7 @@ pub const KEYS: &[Key] = &[
     Key::required("database.user", Text, "A user with the REPLICATION attribute."),
     Key::optional("database.password", Password, "The password of the user."),
     Key::required("database.dbname", Text, "The database whose changes are read."),
-    Key::optional("database.sslmode", Text, "disable, allow, prefer, require, verify-ca or verify-full.").or("prefer"),
+    Key::optional("database.sslmode", Text, "disable, allow, prefer, require, verify-ca or verify-full. The default is prefer."),
     Key::optional("database.sslrootcert", Text, "The file with the CAs for verify-ca and verify-full. The default is those of the system."),
     Key::optional("database.sslcert", Text, "The file with the certificate of the client."),
     Key::optional("database.sslkey", Text, "The file with the key of the client: PEM, DER, or PKCS12 with the certificate."),

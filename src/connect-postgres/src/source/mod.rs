@@ -156,6 +156,12 @@ impl Task {
                 settings.slot.name
             );
         }
+        if streams && stored.is_some() && start.position.is_none() {
+            tracing::warn!(
+                "The slot {} does not continue from the stored offset; rows deleted since then get no event",
+                settings.slot.name
+            );
+        }
         self.position =
             start.position.unwrap_or(Position { commit, change: None, phase: Phase::AfterSnapshot, micros });
         if start.takes_snapshot {

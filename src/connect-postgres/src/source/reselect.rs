@@ -10,6 +10,7 @@ use postgres_protocol::escape::{escape_identifier, escape_literal};
 use super::pgoutput::{Cell, Tuple};
 use super::table::Table;
 use crate::connection::Connection;
+use crate::frame::Failure;
 use crate::qualified;
 
 /// The server can send a transaction before other sessions see it, for example while it waits for a standby.
@@ -49,15 +50,26 @@ pub async fn missing_values(
     }
     let list: Vec<String> =
         missing.iter().map(|&column| format!("num_nulls({0}), {0}", name(column))).collect();
+    let source = qualified(&definition.schema, &definition.name);
+    // without row_security, a policy that would hide the row is an error
     let sql = format!(
-        "SELECT {} FROM {} WHERE {} LIMIT 2",
+        "SET LOCAL row_security = off; SELECT {} FROM {source} WHERE {} LIMIT 2",
         list.join(", "),
-        qualified(&definition.schema, &definition.name),
         conditions.join(" AND ")
     );
     let rows = match connection.query(&sql).await {
         // the table has been altered since, or the user may not read it
-        Err(failure) if failure.is_one_of(&["22", "3F", "42"]) => Vec::new(),
+        Err(failure) if failure.is_one_of(&["22", "3F", "42"]) => {
+            let code = match &failure {
+                Failure::Refused { code, .. } => code.as_str(),
+                _ => "",
+            };
+            tracing::warn!(
+                "The key of a row of {source} has changed, and its large values cannot be read (SQLSTATE {code}); \
+                 they are marked as unavailable"
+            );
+            Vec::new()
+        }
         other => other?,
     };
     let Ok([row]) = <[_; 1]>::try_from(rows) else { return Ok(Vec::new()) };

@@ -175,7 +175,10 @@ impl Reader {
     }
 
     fn login(&mut self) -> Login {
-        let tls = Tls::read(|name| self.given(&format!("database.{name}")));
+        // Debezium passes both kinds of keys to the driver
+        let tls = Tls::read(|name| {
+            self.given(&format!("driver.{name}")).or(self.given(&format!("database.{name}")))
+        });
         let tls = tls
             .map_err(|(name, reason)| self.refuse(&format!("database.{name}"), reason))
             .unwrap_or_default();

@@ -32,6 +32,9 @@ pub fn decide(settings: &Settings, stored: Option<Stored>, slot: Option<SlotStat
     };
     match (stored, slot) {
         _ if !mode.then_streams => start(None),
+        (None, Some(SlotState { restart: None, .. })) => {
+            Ok(Start { takes_snapshot, position: None, drops_slot: true })
+        }
         (_, Some(SlotState { restart: None, .. })) => after_loss("was invalidated by Postgres", true),
         (None, slot) => start(slot.filter(|_| !takes_snapshot).map(|slot| Position {
             commit: slot.confirmed,

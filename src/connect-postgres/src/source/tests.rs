@@ -249,7 +249,8 @@ fn a_slot_that_has_lost_changes_needs_a_snapshot() {
         matches!(decide("initial", &ours, None, false), Err(Error::Fatal(text)) if text.contains("invalidated"))
     );
     assert_eq!(decide("when_needed", &ours, None, false).ok(), Some((true, None, true)));
-    let debeziums = json!({"lsn": 50});
+    let (none, debeziums) = (json!({}), json!({"lsn": 50}));
+    assert_eq!(decide("no_data", &none, None, false).ok(), Some((false, None, true)), "after a reset");
     assert_eq!(decide("initial", &debeziums, Some(40), false).ok(), Some((false, Some(60), false)));
 }
 
@@ -267,6 +268,13 @@ fn a_partitioned_table_must_be_captured_under_a_published_name() {
     assert_eq!(cure("table.include.list=public.t", &["t"]), None);
     assert_eq!(cure("table.exclude.list=public.t_1", &["t_1", "t_2"]), None);
     assert_eq!([cure("", &["t"]), cure("", &["t_1", "t_2"])], [None, None]);
+}
+
+#[test]
+fn keys_for_the_driver_can_demand_tls() {
+    for line in ["database.ssl=true", "driver.sslmode=verify-full database.sslmode=prefer"] {
+        assert_eq!(settings(line).login.tls.mode, crate::tls::Mode::VerifyFull, "{line}");
+    }
 }
 
 #[test]
@@ -319,6 +327,7 @@ fn what_is_not_supported_is_refused_by_its_key() {
     );
     assert_eq!(refused("table.include.list=a table.exclude.list=b"), ["table.exclude.list"]);
     assert_eq!(refused("column.mask.hash.SHA-256.with.salt.secret=a"), ["column.mask.hash"]);
+    assert_eq!(refused("database.channelBinding=require"), ["database.channelBinding"]);
     assert_eq!(refused("message.key.columns=a"), ["message.key.columns"]);
 }
 
