@@ -167,9 +167,16 @@ impl Leader {
         self.proposed.as_ref()?.unknown_since
     }
 
-    /// The proposal was rejected and cannot be accepted any more.
+    /// The proposal was rejected and cannot be accepted any more. The progress of a follower that may not join is
+    /// forgotten: if its log directory has failed, it fetches no more, and would hold back the high watermark.
     pub(crate) fn withdraw(&mut self) {
-        self.proposed = None;
+        for (replica, _) in self.proposed.take().into_iter().flat_map(|proposal| proposal.isr) {
+            if let Some(follower) = self.followers.get_mut(&replica)
+                && !self.leadership.isr.contains(&replica)
+            {
+                *follower = Follower::new(None);
+            }
+        }
     }
 
     /// The proposed ISR, with the broker epoch in which each member was seen to be caught up.

@@ -389,6 +389,22 @@ fn a_repeated_isr_change_keeps_its_broker_epochs() {
 }
 
 #[test]
+fn a_follower_that_the_controller_refuses_does_not_hold_back_the_high_watermark() {
+    let mut replica = leader_alone_in_isr();
+    assert_eq!(proposed_isr(&send(&mut replica, fetched_as(2, 20, 5))), Some(vec![(1, 10), (2, 20)]));
+    send(&mut replica, Event::Appended { log_end: end(8) });
+    send(&mut replica, Event::Durable { log_end: end(8) });
+    assert_eq!(replica.acknowledgement(wait(Acks::All, 1, 8)), Acknowledgement::Wait);
+    // its log directory has failed, but its broker stays active
+    send(
+        &mut replica,
+        Event::Altered { asked_on: PartitionEpoch(1), outcome: Err(ErrorCode::IneligibleReplica) },
+    );
+    assert_eq!(replica.acknowledgement(wait(Acks::All, 1, 8)), Acknowledgement::Done(ErrorCode::None));
+    assert_eq!(proposed_isr(&send(&mut replica, fetched_as(2, 20, 8))), Some(vec![(1, 10), (2, 20)]));
+}
+
+#[test]
 fn a_lagging_follower_counts_until_the_controller_removes_it() {
     let mut replica = opened(CONFIG, 5, 0);
     send(&mut replica, active(&[(1, 10), (2, 20)]));
