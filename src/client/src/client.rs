@@ -41,6 +41,17 @@ struct Known {
     fetched: BTreeMap<TopicName, Instant>,
     stale: BTreeSet<TopicName>,
     preferred_replica: PreferredReplicas,
+    /// The bootstrap server whose turn is next, by position.
+    next_bootstrap: usize,
+}
+
+impl Known {
+    /// The position of the bootstrap server, among `count`, that is asked first now.
+    fn next_turn(&mut self, count: usize) -> usize {
+        let turn = self.next_bootstrap % count.max(1);
+        self.next_bootstrap = turn + 1;
+        turn
+    }
 }
 
 impl Client {
@@ -117,11 +128,16 @@ impl Client {
 
     /// A connection to any broker: a random known one first, then the other known ones and the bootstrap
     /// servers. An existing connection is not preferred, because that broker may be disconnected from the
-    /// cluster and have old metadata.
+    /// cluster and have old metadata. For the same reason, the bootstrap servers take turns until brokers are known.
     pub async fn any_connection(&self) -> Result<RpcClient, ClientError> {
         let mut tried: Vec<HostPort> =
             self.known.with(|known| known.cluster.brokers.values().cloned().collect()).await;
-        let first = if tried.is_empty() { 0 } else { self.runtime.random_below(tried.len() as u64) as usize };
+        let first = if tried.is_empty() {
+            tried.extend_from_slice(&self.bootstrap);
+            self.known.with_now(|known| known.next_turn(tried.len()))
+        } else {
+            self.runtime.random_below(tried.len() as u64) as usize
+        };
         tried.rotate_left(first);
         for address in self.bootstrap.iter() {
             if !tried.contains(address) {
@@ -171,6 +187,10 @@ impl Client {
             .known
             .with(|known| {
                 let errors = known.cluster.learn(&reply);
+                // a broker with old metadata may not know a new topic, so the next use asks again
+                for topic in errors.keys() {
+                    known.fetched.remove(topic);
+                }
                 for topic in known.cluster.topics.keys().filter(|t| topics.is_none_or(|all| all.contains(t)))
                 {
                     known.fetched.insert(topic.clone(), now);
