@@ -196,6 +196,9 @@ pub(super) struct Membership {
     failures: u32,
     /// If this member is the leader: the topics of the group and their partitions at the last assignment.
     watched: Option<(BTreeSet<TopicName>, Option<PartitionCounts>)>,
+    /// If this member came back as a static leader and made no assignment: the fewest partitions that one would give
+    /// a member now. With fewer, its stored assignment is older than some partitions, which no other member watches.
+    least_share: usize,
     beat_at: Instant,
     is_beating: bool,
     beat_failures: u32,
@@ -293,6 +296,7 @@ impl Membership {
             attempt: 0,
             failures: 0,
             watched: None,
+            least_share: 0,
             beat_at: Instant::default(),
             is_beating: false,
             beat_failures: 0,
@@ -422,6 +426,7 @@ impl Membership {
         self.beat_at = now.after(self.settings.heartbeat_interval);
         self.beat_failures = 0;
         self.watched = None;
+        self.least_share = 0;
         if answer.leader != answer.member_id {
             return self.sync(Vec::new(), actions);
         }
@@ -455,9 +460,12 @@ impl Membership {
                 let assignment = encode_assignment(&assigned)?;
                 Ok(SyncGroupRequestAssignment { member_id: id.into(), assignment, ..Default::default() })
             };
-            let assigned = match is_skipped {
-                true => Ok(Vec::new()),
-                false => assignor::assign(*assignor, members, &counts).into_iter().map(encode).collect(),
+            let shares = assignor::assign(*assignor, members, &counts);
+            let assigned = if *is_skipped {
+                self.least_share = shares.values().map(BTreeSet::len).min().unwrap_or(0);
+                Ok(Vec::new())
+            } else {
+                shares.into_iter().map(encode).collect()
             };
             *before = Some(counts);
             return match assigned {
@@ -495,6 +503,9 @@ impl Membership {
         self.failures = 0;
         if assigned.iter().any(|at| !self.wanted.contains(&at.topic)) {
             return self.rejoin("received assignment does not match the current subscription", actions);
+        }
+        if assigned.len() < self.least_share {
+            return self.rejoin("the stored assignment lacks partitions", actions);
         }
         let before = std::mem::replace(&mut self.owned, assigned);
         let revoked: BTreeSet<TopicPartition> = before.difference(&self.owned).cloned().collect();

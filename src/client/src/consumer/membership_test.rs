@@ -282,3 +282,32 @@ fn a_refused_commit_ends_only_the_generation_that_sent_it() {
     let lost = test.feed(Event::CommitRefused(1, ErrorCode::IllegalGeneration));
     assert_eq!(lost, [Action::Lose(partitions(&[0]))]);
 }
+
+#[test]
+fn a_static_leader_joins_again_if_partitions_have_appeared_while_it_was_away() {
+    let returns_to = |stored: &[TopicPartition]| {
+        let mut test = Test::new(&[Assignor::Range], Some("i"));
+        let (attempt, request) = Test::join(test.feed(Event::Subscribed([topic("t")].into())));
+        let member = |id: &'static str| JoinGroupResponseMember {
+            member_id: id.into(),
+            metadata: request.protocols[0].metadata.clone(),
+            ..Default::default()
+        };
+        let answer = JoinGroupResponse {
+            generation_id: 1,
+            protocol_name: Some("range".into()),
+            leader: "me".into(),
+            member_id: "me".into(),
+            members: vec![member("me"), member("other")],
+            skip_assignment: true,
+            ..Default::default()
+        };
+        test.feed(Event::Joined(attempt, Ok(answer)));
+        let counted = Event::Counted([topic("t")].into(), PartitionCounts::from([(topic("t"), 3)]));
+        let (attempt, request) = Test::sync(test.feed(counted));
+        assert!(request.assignments.is_empty());
+        test.synced(attempt, stored)
+    };
+    assert_eq!(returns_to(&[at("t", 2)]), [Action::Assign(partitions(&[2]))]);
+    assert!(matches!(returns_to(&[])[..], [Action::Join(..)]));
+}
