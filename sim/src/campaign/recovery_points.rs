@@ -7,7 +7,7 @@ use bytes::Bytes;
 use milena_batch::{Batch, BatchHeader};
 use milena_log::checkpoint::decode_offsets;
 use milena_log::clean::SWAP;
-use milena_log::names::{LOG_STARTS, RECOVERY_POINTS, SegmentFile, base_of};
+use milena_log::names::{DELETED_DIR_SUFFIX, LOG_STARTS, RECOVERY_POINTS, SegmentFile, base_of};
 use milena_types::Offset;
 
 use crate::disk::DiskControl;
@@ -22,7 +22,13 @@ const BATCH_HEADER: usize = 61;
 pub(crate) fn durable_claims(disk: &DiskControl, gone: &BTreeSet<String>) -> BTreeMap<String, Offset> {
     let mut claims = durable_offsets(disk, RECOVERY_POINTS);
     let names = disk.durable_names("");
-    claims.retain(|dir, _| names.contains(dir) || !(gone.contains(dir) || is_reborn(dir)));
+    // a follower deletes its log to start again at offset 0
+    let is_replaced = |dir: &str| {
+        let prefix = format!("{dir}.");
+        names.iter().any(|name| name.starts_with(&prefix) && name.ends_with(DELETED_DIR_SUFFIX))
+    };
+    claims
+        .retain(|dir, _| names.contains(dir) || !(gone.contains(dir) || is_reborn(dir) || is_replaced(dir)));
     claims
 }
 

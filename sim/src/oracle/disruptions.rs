@@ -89,6 +89,12 @@ impl Disruptions {
         self.0.iter().filter(|one| one.from <= wait.to && one.until.is_none_or(|until| until >= wait.from))
     }
 
+    /// When the last silence ended that was over at `time`.
+    fn last_silence_before(&self, time: Duration) -> Option<Duration> {
+        let silences = self.0.iter().filter(|one| one.scope == Scope::Silence);
+        silences.filter_map(|one| one.until).filter(|end| *end < time).max()
+    }
+
     /// Measures `wait` against the disruptions.
     pub(crate) fn stall(&self, wait: &Wait) -> Stall {
         let (mut explained_to, mut unexplained) = (wait.from, Duration::ZERO);
@@ -103,6 +109,9 @@ impl Disruptions {
         };
         if self.during(wait).any(|one| one.scope == Scope::Silence) {
             limit += wait.timeout.max(CONNECT) * LOST_REQUESTS;
+        } else if let Some(end) = self.last_silence_before(wait.from) {
+            // it may be queued behind a request that was lost then
+            limit += (end + wait.timeout.max(CONNECT)).saturating_sub(wait.from);
         }
         Stall { what: wait.what, from: wait.from, span: wait.to - wait.from, unexplained, limit }
     }
@@ -135,6 +144,15 @@ mod tests {
         assert_eq!(measured(&disruptions, Awaited::Commit), (3, 2));
         disruptions.end(open, seconds(25));
         assert_eq!(measured(&disruptions, Awaited::Commit), (5, 2));
+    }
+
+    #[test]
+    fn an_earlier_silence_counts_until_a_request_that_it_lost_has_timed_out() {
+        let mut disruptions = Disruptions::default();
+        disruptions.add(Scope::Silence, seconds(5), seconds(1));
+        assert_eq!(measured(&disruptions, Awaited::Commit), (20, 2));
+        disruptions.add(Scope::Silence, seconds(8), seconds(1));
+        assert_eq!(measured(&disruptions, Awaited::Commit), (20, 4));
     }
 
     #[test]

@@ -38,7 +38,7 @@ pub enum OfMember {
     Got {
         /// Their partition.
         tp: PlanPartition,
-        /// The generation of the group; `None` if it is not a member any more.
+        /// The generation in which it got its last assignment; `None` if it is not a member any more.
         generation: Option<i32>,
         /// The records in order; `None` for one that no producer of the plan sent.
         records: Vec<(Offset, Option<RecordId>)>,

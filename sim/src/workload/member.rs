@@ -179,6 +179,9 @@ struct Member {
     random: Stream,
     /// Since when it waits for its partitions.
     rebalances_since: Option<Duration>,
+    /// The generation of its last assignment. A cooperative member goes on reading in the next one, which is not stored
+    /// before its assignment is, so a new coordinator may use that number again.
+    assigned_in: Option<i32>,
 }
 
 /// Whether the application goes on.
@@ -202,7 +205,17 @@ impl Member {
         let id = MemberId { group: plan.key.group, process: number, instance: plan.instance };
         let leaves = ["close", "drop"].contains(&plan.end.as_str());
         let rebalances_since = Some(context.cluster.world.now());
-        Member { context, runtime, node, id, plan, until: until.filter(|_| leaves), random, rebalances_since }
+        Member {
+            context,
+            runtime,
+            node,
+            id,
+            plan,
+            until: until.filter(|_| leaves),
+            random,
+            rebalances_since,
+            assigned_in: None,
+        }
     }
 
     /// Reports how long it has waited for its partitions, if it has.
@@ -252,13 +265,17 @@ impl Member {
     }
 
     async fn take(&mut self, consumer: &Consumer, event: ConsumerEvent) -> Next {
+        let current = consumer.group_metadata().map(|own| own.generation);
         let batch = match event {
             ConsumerEvent::Records(batch) => batch,
-            ConsumerEvent::Assigned(all) => return self.changed(&all, OfMember::Assigned),
+            ConsumerEvent::Assigned(all) => {
+                self.assigned_in = current;
+                return self.changed(&all, OfMember::Assigned);
+            }
             ConsumerEvent::Revoked(all) => return self.changed(&all, OfMember::Revoked),
             ConsumerEvent::Lost(all) => return self.changed(&all, OfMember::Lost),
         };
-        let generation = consumer.group_metadata().map(|own| own.generation);
+        let generation = current.and(self.assigned_in);
         let Some(tp) = plan_partition(&batch.partition) else { return Next::GoesOn };
         let RecordBatch { records, .. } = batch;
         let all = records.iter().map(|record| {
