@@ -164,7 +164,7 @@ impl Delay {
             sleep.as_mut().reset(at);
             let waker = Waker::from(timer_waker.clone());
             let polled = sleep.as_mut().poll(&mut Context::from_waker(&waker));
-            debug_assert!(polled.is_pending(), "a timer in the future is pending");
+            assert!(polled.is_pending(), "a timer in the future is pending");
         });
         LIVE_TIMERS.with(|live| live.set(live.get() + 1));
     }

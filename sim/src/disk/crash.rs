@@ -354,7 +354,7 @@ impl Volume {
             return None;
         }
         let (ino, len) = files[random.below(files.len() as u64) as usize];
-        debug_assert_ne!(ino, ROOT, "the root is a directory");
+        assert_ne!(ino, ROOT, "the root is a directory");
         Some((ino, random.below(len.div_ceil(SECTOR) as u64) as usize * SECTOR))
     }
 }

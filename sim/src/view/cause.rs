@@ -48,7 +48,7 @@ impl View {
                 break;
             }
             at = self.before(index, &focus);
-            debug_assert!(at.is_none_or(|before| before < index), "a cause comes before its effect");
+            assert!(at.is_none_or(|before| before < index), "a cause comes before its effect");
         }
         chain.extend(focus.origin.filter(|origin| chain.last() != Some(origin)));
         chain

@@ -64,7 +64,7 @@ pub fn page(view: &View, about: &About) -> String {
     ];
     let mut page = include_str!("page/page.html").to_owned();
     for (name, text) in parts {
-        debug_assert_eq!(page.matches(name).count(), 1, "{name} is in the page once");
+        assert_eq!(page.matches(name).count(), 1, "{name} is in the page once");
         page = page.replacen(name, text, 1);
     }
     page

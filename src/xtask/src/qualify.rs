@@ -158,7 +158,7 @@ const SECTIONS: &[Section] = &[
     },
     Section {
         name: "sweeps",
-        shows: "in the simulator, each disk fault has the effect in its table, log directories fail alone, and only dead brokers are fenced",
+        shows: "in the simulator, each disk fault has the effect in its table, log directories fail alone, only dead brokers are fenced, and replicas stay equal",
         command: &[
             "cargo",
             "test",
@@ -166,6 +166,7 @@ const SECTIONS: &[Section] = &[
             "--test=disk_faults",
             "--test=fencing",
             "--test=log_directories",
+            "--test=replication",
         ],
     },
     Section {

@@ -255,7 +255,7 @@ impl<'a> Lines<'a> {
             (Condition::Never, here) => writeln!(out, "if {} {{ {lost} }}", here.negated().text()),
             (Condition::If(test), _) if field.ignorable => writeln!(out, "if {test} {{ {write} }}"),
             (Condition::If(test), here) if tagged.is_empty() => {
-                debug_assert_eq!(Condition::If(test.clone()), here);
+                assert_eq!(Condition::If(test.clone()), here);
                 writeln!(out, "if {test} {{ {write} }} else {{ {lost} }}")
             }
             (Condition::If(test), Condition::Always) => writeln!(out, "if {test} {{ {write} }}"),
