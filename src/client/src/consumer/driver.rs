@@ -429,6 +429,9 @@ impl Driver {
                     async move { Answer::Event(requests::sync(&inner, line, attempt, request).await) },
                 );
             }
+            Action::Describe(attempt, group) => {
+                self.start(async move { Answer::Event(requests::describe(&inner, attempt, &group).await) });
+            }
             Action::Beat(request) => {
                 self.start(async move { Answer::Event(requests::beat(&inner, request).await) });
             }

@@ -31,6 +31,7 @@ use crate::{ClientError, ConsumerError};
 
 const JOINING: &str = "joining the group";
 const SYNCING: &str = "getting the assignment of the group";
+const PARTITIONS_WITHOUT_OWNER: &str = "some partitions have no owner";
 
 /// The settings of a membership.
 #[derive(Clone, Debug)]
@@ -96,6 +97,8 @@ pub(super) enum Event {
     Counted(BTreeSet<TopicName>, PartitionCounts),
     /// The answer to `Action::Sync` of this attempt.
     Synced(u64, Result<SyncGroupResponse, ClientError>),
+    /// The answer to `Action::Describe` of this attempt: the partitions of all members, if it was possible to ask.
+    Described(u64, Option<BTreeSet<TopicPartition>>),
     /// The answer to a heartbeat of this generation.
     Beat(i32, Result<(), ClientError>),
     /// The answer to `Action::ConsumerBeat` of this attempt.
@@ -119,6 +122,8 @@ pub(super) enum Action {
     /// Count the partitions of these topics, for the assignment.
     Count(BTreeSet<TopicName>),
     Sync(u64, SyncGroupRequest),
+    /// Ask the coordinator of this group which partitions have an owner.
+    Describe(u64, String),
     Beat(HeartbeatRequest),
     Leave(LeaveGroupRequest),
     ConsumerBeat(u64, ConsumerGroupHeartbeatRequest),
@@ -174,6 +179,19 @@ enum Phase {
     Stable,
 }
 
+/// What the leader knows about the assignment of its generation. No other member and no coordinator notices a
+/// partition without an owner.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Coverage {
+    /// Each partition has an owner, or this member does not lead.
+    Complete,
+    /// It came back as a static member and made no assignment. The stored one may be older than some partitions.
+    Unknown,
+    /// Some partitions move. Their former owners join again, unless they are static and restart first. So at this
+    /// time the leader starts the second round itself.
+    PartialUntil(Instant),
+}
+
 /// The membership.
 pub(super) struct Membership {
     settings: Settings,
@@ -196,9 +214,7 @@ pub(super) struct Membership {
     failures: u32,
     /// If this member is the leader: the topics of the group and their partitions at the last assignment.
     watched: Option<(BTreeSet<TopicName>, Option<PartitionCounts>)>,
-    /// If this member came back as a static leader and made no assignment: the fewest partitions that one would give
-    /// a member now. With fewer, its stored assignment is older than some partitions, which no other member watches.
-    least_share: usize,
+    coverage: Coverage,
     beat_at: Instant,
     is_beating: bool,
     beat_failures: u32,
@@ -230,7 +246,8 @@ impl React for Membership {
                 Err(error) => self.refused(error, now, actions),
             },
             Event::Joined(_, answer) => self.leave_again(answer, actions),
-            Event::Synced(..) => {}
+            Event::Described(attempt, owned) if attempt == self.attempt => self.described(owned, actions),
+            Event::Synced(..) | Event::Described(..) => {}
             Event::Counted(topics, counts) => self.counted(&topics, counts, now, actions),
             Event::Beat(generation, answer) => self.beat(generation, answer, now, actions),
             Event::CommitRefused(generation, code) if generation == self.generation => {
@@ -248,7 +265,7 @@ impl React for Membership {
     fn next_deadline(&self) -> Option<Instant> {
         let beat = (self.is_member() && !self.is_beating).then_some(self.beat_at);
         let join = if let Phase::Waiting(until) = &self.phase { Some(*until) } else { None };
-        beat.into_iter().chain(join).min()
+        beat.into_iter().chain(join).chain(self.second_round_at()).min()
     }
 }
 
@@ -296,7 +313,7 @@ impl Membership {
             attempt: 0,
             failures: 0,
             watched: None,
-            least_share: 0,
+            coverage: Coverage::Complete,
             beat_at: Instant::default(),
             is_beating: false,
             beat_failures: 0,
@@ -309,7 +326,17 @@ impl Membership {
         self.generation >= 0 && !matches!(self.phase, Phase::Outside | Phase::Joining)
     }
 
+    fn second_round_at(&self) -> Option<Instant> {
+        match (&self.phase, self.coverage) {
+            (Phase::Stable, Coverage::PartialUntil(until)) => Some(until),
+            _ => None,
+        }
+    }
+
     fn on_time(&mut self, now: Instant, actions: &mut Vec<Action>) {
+        if self.second_round_at().is_some_and(|at| at <= now) {
+            self.rejoin(PARTITIONS_WITHOUT_OWNER, actions);
+        }
         if matches!(self.phase, Phase::Waiting(until) if until <= now) {
             self.join(actions);
         }
@@ -426,7 +453,7 @@ impl Membership {
         self.beat_at = now.after(self.settings.heartbeat_interval);
         self.beat_failures = 0;
         self.watched = None;
-        self.least_share = 0;
+        self.coverage = Coverage::Complete;
         if answer.leader != answer.member_id {
             return self.sync(Vec::new(), actions);
         }
@@ -460,11 +487,14 @@ impl Membership {
                 let assignment = encode_assignment(&assigned)?;
                 Ok(SyncGroupRequestAssignment { member_id: id.into(), assignment, ..Default::default() })
             };
-            let shares = assignor::assign(*assignor, members, &counts);
             let assigned = if *is_skipped {
-                self.least_share = shares.values().map(BTreeSet::len).min().unwrap_or(0);
+                self.coverage = Coverage::Unknown;
                 Ok(Vec::new())
             } else {
+                let shares = assignor::assign(*assignor, members, &counts);
+                if !assignor::covers(&shares.values().flatten().cloned().collect(), &counts) {
+                    self.coverage = Coverage::PartialUntil(now.after(self.settings.session_timeout));
+                }
                 shares.into_iter().map(encode).collect()
             };
             *before = Some(counts);
@@ -504,9 +534,6 @@ impl Membership {
         if assigned.iter().any(|at| !self.wanted.contains(&at.topic)) {
             return self.rejoin("received assignment does not match the current subscription", actions);
         }
-        if assigned.len() < self.least_share {
-            return self.rejoin("the stored assignment lacks partitions", actions);
-        }
         let before = std::mem::replace(&mut self.owned, assigned);
         let revoked: BTreeSet<TopicPartition> = before.difference(&self.owned).cloned().collect();
         let added = self.owned.difference(&before).cloned().collect();
@@ -514,8 +541,21 @@ impl Membership {
         self.reason = "need to revoke partitions and re-join";
         self.release(revoked, actions);
         actions.push(Action::Assign(added));
+        if self.coverage == Coverage::Unknown {
+            actions.push(Action::Describe(self.attempt, self.settings.group.clone()));
+        }
         if matches!(self.phase, Phase::Stable) {
             self.follow_subscription(actions);
+        }
+    }
+
+    /// If the coordinator did not tell, a needless rebalance does less harm than a partition that nobody reads.
+    fn described(&mut self, owned: Option<BTreeSet<TopicPartition>>, actions: &mut Vec<Action>) {
+        let (Phase::Stable, Some((_, Some(counts)))) = (&self.phase, &self.watched) else { return };
+        if owned.is_some_and(|owned| assignor::covers(&owned, counts)) {
+            self.coverage = Coverage::Complete;
+        } else {
+            self.rejoin(PARTITIONS_WITHOUT_OWNER, actions);
         }
     }
 

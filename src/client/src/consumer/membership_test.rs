@@ -283,31 +283,60 @@ fn a_refused_commit_ends_only_the_generation_that_sent_it() {
     assert_eq!(lost, [Action::Lose(partitions(&[0]))]);
 }
 
-#[test]
-fn a_static_leader_joins_again_if_partitions_have_appeared_while_it_was_away() {
-    let returns_to = |stored: &[TopicPartition]| {
-        let mut test = Test::new(&[Assignor::Range], Some("i"));
-        let (attempt, request) = Test::join(test.feed(Event::Subscribed([topic("t")].into())));
-        let member = |id: &'static str| JoinGroupResponseMember {
-            member_id: id.into(),
-            metadata: request.protocols[0].metadata.clone(),
-            ..Default::default()
-        };
-        let answer = JoinGroupResponse {
-            generation_id: 1,
-            protocol_name: Some("range".into()),
-            leader: "me".into(),
-            member_id: "me".into(),
-            members: vec![member("me"), member("other")],
-            skip_assignment: true,
-            ..Default::default()
-        };
-        test.feed(Event::Joined(attempt, Ok(answer)));
-        let counted = Event::Counted([topic("t")].into(), PartitionCounts::from([(topic("t"), 3)]));
-        let (attempt, request) = Test::sync(test.feed(counted));
-        assert!(request.assignments.is_empty());
-        test.synced(attempt, stored)
+/// Makes the member the leader of a group with one other member, which says that it owns `others`, and with three
+/// partitions. Returns its request to sync.
+fn lead(test: &mut Test, others: &[i32], skip_assignment: bool) -> (u64, SyncGroupRequest) {
+    let assignor = test.member.settings.assignors[0];
+    let (attempt, _) = Test::join(test.feed(Event::Subscribed([topic("t")].into())));
+    let member = |id: &'static str, owned| {
+        let subscription = Subscription { topics: [topic("t")].into(), owned, generation: 1, rack: None };
+        let metadata = subscription.encode(assignor).unwrap();
+        JoinGroupResponseMember { member_id: id.into(), metadata, ..Default::default() }
     };
-    assert_eq!(returns_to(&[at("t", 2)]), [Action::Assign(partitions(&[2]))]);
-    assert!(matches!(returns_to(&[])[..], [Action::Join(..)]));
+    let answer = JoinGroupResponse {
+        generation_id: 2,
+        protocol_name: Some(assignor.name().into()),
+        leader: "me".into(),
+        member_id: "me".into(),
+        members: vec![member("me", partitions(&[])), member("other", partitions(others))],
+        skip_assignment,
+        ..Default::default()
+    };
+    test.feed(Event::Joined(attempt, Ok(answer)));
+    Test::sync(test.feed(Event::Counted([topic("t")].into(), PartitionCounts::from([(topic("t"), 3)]))))
+}
+
+#[test]
+fn a_static_leader_that_returns_joins_again_unless_each_partition_has_an_owner() {
+    let learns = |owned: Option<&[i32]>| {
+        let mut test = Test::new(&[Assignor::CooperativeSticky], Some("i"));
+        let (attempt, request) = lead(&mut test, &[], true);
+        assert!(request.assignments.is_empty());
+        let expected = [Action::Assign(partitions(&[2])), Action::Describe(attempt, GROUP.to_owned())];
+        assert_eq!(test.synced(attempt, &[at("t", 2)]), expected);
+        assert!(test.feed(Event::Described(attempt - 1, None)).is_empty());
+        test.feed(Event::Described(attempt, owned.map(partitions)))
+    };
+    assert!(learns(Some(&[0, 1, 2])).is_empty());
+    assert!(matches!(learns(Some(&[0, 2]))[..], [Action::Join(..)]));
+    assert!(matches!(learns(None)[..], [Action::Join(..)]));
+}
+
+#[test]
+fn a_leader_starts_the_second_round_if_no_former_owner_does_within_the_session_timeout() {
+    let joins_after = |others: &[i32]| {
+        let mut test = Test::cooperative();
+        let start = test.now;
+        let (attempt, _) = lead(&mut test, others, false);
+        test.synced(attempt, &[]);
+        for _ in 0..30 {
+            if matches!(test.wait()[..], [Action::Join(..)]) {
+                return Some(test.now == start.after(test.member.settings.session_timeout));
+            }
+            test.feed(Event::Beat(2, Ok(())));
+        }
+        None
+    };
+    assert_eq!(joins_after(&[0, 1, 2]), Some(true), "a partition moves");
+    assert_eq!(joins_after(&[0]), None, "no partition moves");
 }

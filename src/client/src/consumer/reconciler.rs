@@ -103,7 +103,11 @@ impl React for Reconciler {
                 self.reset();
             }
             Event::Overdue | Event::Leave(_) | Event::Timer => {}
-            Event::Joined(..) | Event::Counted(..) | Event::Synced(..) | Event::Beat(..) => {}
+            Event::Joined(..)
+            | Event::Counted(..)
+            | Event::Synced(..)
+            | Event::Described(..)
+            | Event::Beat(..) => {}
         }
         self.on_time(now, actions);
     }

@@ -74,6 +74,14 @@ pub(super) async fn sync(
     Event::Synced(attempt, answer)
 }
 
+/// Finds the partitions that the members of `group` own.
+pub(super) async fn describe(inner: &Inner, attempt: u64, group: &str) -> Event {
+    let described = inner.client.describe_groups(&[group]).await;
+    let members = described.ok().and_then(|mut all| all.remove(group)?.ok()).map(|found| found.members);
+    let owned = members.map(|all| all.into_iter().filter_map(|member| member.assignment).flatten().collect());
+    Event::Described(attempt, owned)
+}
+
 async fn connect(inner: &Inner, group: &str) -> Result<RpcClient, ClientError> {
     let client = &inner.client;
     let address = client.find_coordinator(group).await?.address;

@@ -52,6 +52,11 @@ pub(super) fn subscribed_topics(members: &Members) -> BTreeSet<TopicName> {
     members.values().flat_map(|member| &member.subscription.topics).cloned().collect()
 }
 
+/// Whether `owned` has every partition of these topics.
+pub(super) fn covers(owned: &BTreeSet<TopicPartition>, counts: &PartitionCounts) -> bool {
+    counts.iter().all(|(topic, count)| (0..*count).all(|index| owned.contains(&partition(topic, index))))
+}
+
 /// The members in the order in which they get partitions: static ones first, by `group.instance.id`, so that
 /// the order does not change if they restart.
 fn in_order(members: &Members) -> Vec<(&str, &Member)> {
