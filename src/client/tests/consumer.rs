@@ -18,6 +18,7 @@ use milena_client::{
     Assignor, Client, CommittedOffset, Consumer, ConsumerConfig, ConsumerError, ConsumerEvent,
     ConsumerRecord, Offset, OffsetReset, OffsetSpec, PartitionIndex, Timestamp, TopicName, TopicPartition,
 };
+use milena_types::LeaderEpoch;
 
 const TOPIC: &str = "orders";
 
@@ -402,5 +403,29 @@ fn a_committer_commits_for_other_tasks_until_the_partition_is_gone() {
         assert!(matches!(consumer.next().await, Err(ConsumerError::NothingToRead)));
         consumer.subscribe([TOPIC]).unwrap();
         assert_eq!(read(&mut consumer, 1).await, [4]);
+    });
+}
+
+#[test]
+fn a_replaced_leader_with_a_short_log_does_not_reset_the_position() {
+    let brokers = brokers(1);
+    let (client, state) = (brokers.client(), brokers.clone());
+    brokers.world.run(async move {
+        let mut consumer = consumer(&client, manual());
+        assert_eq!(read(&mut consumer, 1).await, [1]);
+        let in_next_epoch =
+            CommittedOffset { leader_epoch: LeaderEpoch(1), ..CommittedOffset::new(Offset(13)) };
+        consumer.commit_offsets([(at(0), in_next_epoch)].into()).await.unwrap();
+        consumer.close().await.unwrap();
+        let mut next = self::consumer(&client, manual());
+        let early = client.runtime().timeout(Duration::from_secs(60), next.next()).await;
+        assert!(early.is_err(), "{early:?}");
+        {
+            let mut brokers = state.state();
+            let log = brokers.log(TOPIC, 0);
+            (log.leader, log.epoch) = (2, 1);
+        }
+        state.append(TOPIC, 0, 11..=15);
+        assert_eq!(read(&mut next, 2).await, [14, 15]);
     });
 }

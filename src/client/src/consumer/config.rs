@@ -11,7 +11,8 @@ use crate::ConsumerError;
 const NAME_MAX: usize = i16::MAX as usize;
 
 /// Where to start in a partition if the group has no committed offset for it, or if the offset does not exist
-/// any more: `auto.offset.reset`.
+/// any more: `auto.offset.reset`. A leader that is older than the leader epoch of the offset cannot tell, so the
+/// consumer waits for a newer one.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum OffsetReset {
     /// `earliest`: at the first record.

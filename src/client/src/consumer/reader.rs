@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use milena_probe::sometimes;
 use milena_runtime::sync::mpsc;
 use milena_types::{ErrorCode, Instant, NodeId, PartitionIndex, TopicId, TopicName, TopicPartition};
 use milena_wire::messages::fetch_response::PartitionData;
@@ -131,7 +132,7 @@ impl Reader {
                 }
             }
             let is_checked = leader.epoch <= one.checked || one.from.epoch.get() < 0;
-            if is_checked || one.from.epoch == leader.epoch {
+            if is_checked || one.from.epoch >= leader.epoch {
                 let (source, _) = self.inner.client.source(&one.at, leader.node).await;
                 to_fetch.entry(source).or_default().push((one, leader));
             } else {
@@ -233,8 +234,8 @@ async fn fetch(inner: &Inner, node: NodeId, session: &mut Session, asked: Asked)
     };
     let names: BTreeMap<TopicId, TopicName> =
         asked.iter().map(|(one, leader)| (leader.topic_id, one.at.topic.clone())).collect();
-    let mut asked: BTreeMap<TopicPartition, Wanted> =
-        asked.into_iter().map(|(one, _)| (one.at.clone(), one)).collect();
+    let mut asked: BTreeMap<TopicPartition, (Wanted, Leader)> =
+        asked.into_iter().map(|one| (one.0.at.clone(), one)).collect();
     let mut failed = None;
     for topic in reply.responses {
         let name = match topic.topic_id.is_zero() {
@@ -246,8 +247,12 @@ async fn fetch(inner: &Inner, node: NodeId, session: &mut Session, asked: Asked)
             let at =
                 TopicPartition { topic: topic_name.clone(), partition: PartitionIndex(data.partition_index) };
             // ignore partitions that were not requested
-            let Some(wanted) = asked.remove(&at) else { continue };
-            if let Err(error) = take(inner, &wanted, data).await {
+            let Some((wanted, leader)) = asked.remove(&at) else { continue };
+            let taken = match data.error_code {
+                0 => take(inner, &wanted, data).await,
+                code => refused(inner, &wanted, leader, code).await,
+            };
+            if let Err(error) = taken {
                 failed = Some(error);
             }
         }
@@ -273,9 +278,6 @@ async fn limits(inner: &Inner, node: NodeId, asked: &Asked) -> FetchLimits {
 
 /// Stores the records of a partition. An error means that the broker should rest.
 async fn take(inner: &Inner, wanted: &Wanted, data: PartitionData) -> Result<(), ClientError> {
-    if data.error_code != 0 {
-        return refused(inner, wanted, data.error_code).await;
-    }
     if data.preferred_read_replica >= 0 {
         inner.client.set_read_replica(&wanted.at, NodeId(data.preferred_read_replica)).await;
         return Ok(());
@@ -305,7 +307,7 @@ async fn take(inner: &Inner, wanted: &Wanted, data: PartitionData) -> Result<(),
     Ok(())
 }
 
-async fn refused(inner: &Inner, wanted: &Wanted, code: i16) -> Result<(), ClientError> {
+async fn refused(inner: &Inner, wanted: &Wanted, leader: Leader, code: i16) -> Result<(), ClientError> {
     let Wanted { at, stamp, from, .. } = wanted;
     let error = ClientError::api(format!("fetching {at} from offset {}", from.offset), code);
     if inner.client.read_from_leader(at).await {
@@ -313,6 +315,19 @@ async fn refused(inner: &Inner, wanted: &Wanted, code: i16) -> Result<(), Client
         return Ok(());
     }
     if error.code() == Some(ErrorCode::OffsetOutOfRange) {
+        if leader.epoch.get() >= 0 && leader.epoch < from.epoch {
+            // a leader that was replaced without knowing it has a short log; a reset would repeat or skip records
+            sometimes!("a consumer keeps its position although a replaced leader lacks it");
+            tracing::warn!(
+                "offset {} of {at} is from leader epoch {}, and broker {} is still in {}; looking for the new leader",
+                from.offset,
+                from.epoch,
+                leader.node,
+                leader.epoch
+            );
+            inner.client.mark_stale(&at.topic).await;
+            return Err(error);
+        }
         let now = inner.client.runtime.clock.now();
         let reset = positions::reset(inner);
         tracing::info!("offset {} of {at} does not exist; the next one is chosen by {reset:?}", from.offset);

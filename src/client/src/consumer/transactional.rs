@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use milena_types::{Isolation, TopicPartition};
+use milena_types::{Isolation, LeaderEpoch, TopicPartition};
 
 use super::partition::Start;
 use super::{Consumer, ConsumerConfig, ConsumerError, GroupMetadata, Inner, OffsetReset};
@@ -57,6 +57,12 @@ impl Source {
 }
 
 impl Consumer {
+    /// The leader epoch of the record before its position in `at`; -1: unknown.
+    pub(crate) fn epoch_at_position(&self, at: &TopicPartition) -> LeaderEpoch {
+        let position = self.inner.inbox.with_now(|inbox| inbox.position(at));
+        position.ok().flatten().map_or(LeaderEpoch(-1), |position| position.epoch)
+    }
+
     /// The membership under which its offsets are committed now. `None` if it was lost.
     pub(crate) fn committing_member(&self) -> Option<GroupMetadata> {
         if self.inner.control.with_now(|control| control.subscription.is_shared()) {

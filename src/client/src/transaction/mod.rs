@@ -184,9 +184,10 @@ impl Transaction<'_> {
             self.inputs.len() - 1
         });
         if let Some(last) = batch.records.last() {
-            self.inputs[index]
-                .offsets
-                .insert(batch.partition.clone(), CommittedOffset::new(last.offset.next()));
+            // with the epoch, the next owner of the partition recognizes a leader that was replaced
+            let leader_epoch = consumer.epoch_at_position(&batch.partition);
+            let offset = CommittedOffset { leader_epoch, ..CommittedOffset::new(last.offset.next()) };
+            self.inputs[index].offsets.insert(batch.partition.clone(), offset);
         }
         Ok(batch)
     }
