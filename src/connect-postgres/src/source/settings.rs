@@ -174,14 +174,25 @@ impl Reader {
         }
     }
 
+    /// The key that sets this parameter of the driver. Debezium takes both kinds, and prefers `database.`.
+    fn driver_key(&self, name: &str) -> String {
+        let (first, second) = (format!("database.{name}"), format!("driver.{name}"));
+        if self.given(&first).is_none() && self.given(&second).is_some() { second } else { first }
+    }
+
+    fn tls(&mut self) -> Tls {
+        // to ignore the stricter of two modes would weaken the connection without a word
+        let modes = (self.given("database.sslmode"), self.given("driver.sslmode"));
+        if matches!(modes, (Some(one), Some(other)) if !one.eq_ignore_ascii_case(&other)) {
+            self.refuse("driver.sslmode", "database.sslmode says something else; keep one of them");
+        }
+        Tls::read(|name| self.given(&self.driver_key(name)))
+            .map_err(|(name, reason)| self.refuse(&self.driver_key(name), reason))
+            .unwrap_or_default()
+    }
+
     fn login(&mut self) -> Login {
-        // Debezium passes both kinds of keys to the driver
-        let tls = Tls::read(|name| {
-            self.given(&format!("driver.{name}")).or(self.given(&format!("database.{name}")))
-        });
-        let tls = tls
-            .map_err(|(name, reason)| self.refuse(&format!("database.{name}"), reason))
-            .unwrap_or_default();
+        let tls = self.tls();
         let port = self.config.parse::<i32>("database.port").unwrap_or(0).try_into().unwrap_or_else(|_| {
             self.refuse("database.port", "a port is at most 65535");
             0
