@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use clap::Args;
 use milena_client::{AclBinding, AclFilter, Operation, PatternType, Permission, ResourceType};
 use milena_security::acl::{CLUSTER_NAME, Cidr, WILDCARD, host_text};
+use milena_types::{InvalidTopicName, TopicName};
 
 use crate::command::Problem;
 
@@ -152,8 +153,9 @@ impl Selection {
                 "no topic matches `{name}`: * stands only alone; for a prefix, use --prefixed without it"
             ));
         }
-        let is_legal = |byte: u8| byte.is_ascii_alphanumeric() || b"._-*".contains(&byte);
-        if let Some(name) = self.topic.iter().find(|name| !name.bytes().all(is_legal)) {
+        // other faults of a name are allowed in a prefix
+        let is_illegal = |name: &&String| matches!(TopicName::new(name), Err(InvalidTopicName::Character(_)));
+        if let Some(name) = self.topic.iter().filter(|name| *name != WILDCARD).find(is_illegal) {
             return Err(format!("no topic can have the name `{name}`; for several topics, repeat --topic"));
         }
         let acl = |filter: AclFilter| AclBinding {
