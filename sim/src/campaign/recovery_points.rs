@@ -22,14 +22,17 @@ const BATCH_HEADER: usize = 61;
 pub(crate) fn durable_claims(disk: &DiskControl, gone: &BTreeSet<String>) -> BTreeMap<String, Offset> {
     let mut claims = durable_offsets(disk, RECOVERY_POINTS);
     let names = disk.durable_names("");
+    claims.retain(|dir, _| must_exist(dir, &names, gone));
+    claims
+}
+
+/// Whether the recovery point of `dir` promises a log, on a disk with the directories `names`.
+fn must_exist(dir: &str, names: &[String], gone: &BTreeSet<String>) -> bool {
+    let prefix = format!("{dir}.");
     // a follower deletes its log to start again at offset 0
-    let is_replaced = |dir: &str| {
-        let prefix = format!("{dir}.");
-        names.iter().any(|name| name.starts_with(&prefix) && name.ends_with(DELETED_DIR_SUFFIX))
-    };
-    claims
-        .retain(|dir, _| names.contains(dir) || !(gone.contains(dir) || is_reborn(dir) || is_replaced(dir)));
-    claims
+    let is_replaced =
+        names.iter().any(|name| name.starts_with(&prefix) && name.ends_with(DELETED_DIR_SUFFIX));
+    names.iter().any(|name| name == dir) || !(gone.contains(dir) || is_reborn(dir) || is_replaced)
 }
 
 /// The offsets in a durable file, by directory.
@@ -132,4 +135,21 @@ fn batches_below(bytes: &[u8], point: Offset) -> Vec<(usize, usize)> {
         position += len;
     }
     found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_recovery_point_without_a_log_is_excused_only_by_the_deletion_of_that_log() {
+        let counts = |names: &[&str]| {
+            let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
+            must_exist("t0-1", &names, &BTreeSet::new())
+        };
+        assert!(counts(&[]));
+        assert!(!counts(&["t0-1.0a-delete"]));
+        assert!(counts(&["t0-1.0a-delete", "t0-1"]), "the new log exists");
+        assert!(counts(&["t0-10.0a-delete", "t0-1.0a-future"]));
+    }
 }

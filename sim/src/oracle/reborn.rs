@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use milena_types::{Offset, TopicId};
+use milena_types::{ErrorCode, Offset, TopicId};
 
 use super::leaders::Leaders;
 use super::{Observation, OfId, Oracle, Rule, WITHIN_PROMISES};
@@ -135,6 +135,12 @@ impl Oracle for Reborn {
                 self.sent.insert((id, *record));
                 Ok(())
             }
+            // a leader that was replaced lacks the records that its successor has acknowledged
+            OfId::Refused(_, ErrorCode::OutOfOrderSequenceNumber)
+                if self.brokers.may_be_old(asked) && self.acked.contains_key(&id) =>
+            {
+                Ok(())
+            }
             OfId::Refused(record, code) => {
                 Err(format!("{record} is next in topic {id} and was rejected with {code:?}"))
             }
@@ -153,8 +159,6 @@ impl Oracle for Reborn {
 
 #[cfg(test)]
 mod tests {
-    use milena_types::ErrorCode;
-
     use super::super::history::*;
     use super::*;
     use crate::oracle::Shown;
@@ -225,6 +229,18 @@ mod tests {
     fn a_sequence_of_the_deleted_topic_is_reported() {
         let refused = OfId::Refused(record(9, 1), ErrorCode::OutOfOrderSequenceNumber);
         assert_eq!(lives(vec![of(2, refused)]), ["reborn"]);
+    }
+
+    #[test]
+    fn a_replaced_leader_may_refuse_a_later_record_until_the_cluster_has_settled() {
+        let mut plan = plan();
+        plan.nodes = 3;
+        let refused = || of(2, OfId::Refused(record(9, 2), ErrorCode::OutOfOrderSequenceNumber));
+        let first = [of(2, OfId::Sent(record(9, 1))), of(2, acked(1, 0))];
+        let after_first = |then: &[Observation]| fires_in(&plan, &[&first, then].concat());
+        assert!(after_first(&[refused()]).is_empty());
+        assert_eq!(after_first(&[Observation::Settled, refused()]), ["reborn"]);
+        assert_eq!(fires_in(&plan, &[refused()]), ["reborn"], "no leader can lack a record yet");
     }
 
     #[test]

@@ -275,7 +275,11 @@ impl Member {
             ConsumerEvent::Revoked(all) => return self.changed(&all, OfMember::Revoked),
             ConsumerEvent::Lost(all) => return self.changed(&all, OfMember::Lost),
         };
-        let generation = current.and(self.assigned_in);
+        let generation = match self.plan.protocol {
+            GroupProtocol::Classic => current.and(self.assigned_in),
+            // an epoch is stored before its member hears of it, and may show a moment after its assignment
+            _ => current,
+        };
         let Some(tp) = plan_partition(&batch.partition) else { return Next::GoesOn };
         let RecordBatch { records, .. } = batch;
         let all = records.iter().map(|record| {
