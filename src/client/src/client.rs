@@ -23,6 +23,8 @@ use crate::{ClientConfig, ClientError, Cluster, HostPort, Security};
 /// When a broker has not answered for this long, another one is tried in parallel. The operating system
 /// accepts connections even for a frozen process.
 const CONNECT_STAGGER: Duration = Duration::from_secs(1);
+/// For how many questions the last broker is remembered. When there are more, all are forgotten.
+const QUESTIONS_MAX: usize = 10_000;
 
 /// A client of one cluster. Clones share connections and metadata.
 #[derive(Clone)]
@@ -43,6 +45,17 @@ struct Known {
     preferred_replica: PreferredReplicas,
     /// The bootstrap server whose turn is next, by position.
     next_bootstrap: usize,
+    last_asked: BTreeMap<Question, HostPort>,
+}
+
+/// Something that any broker can answer, and that is asked again if the answer was of no use.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Question {
+    /// The metadata of some topics, of which this is the first.
+    Metadata(Option<TopicName>),
+    GroupCoordinator,
+    TransactionCoordinator,
+    ProducerId,
 }
 
 impl Known {
@@ -130,8 +143,28 @@ impl Client {
     /// servers. An existing connection is not preferred, because that broker may be disconnected from the
     /// cluster and have old metadata. For the same reason, the bootstrap servers take turns until brokers are known.
     pub async fn any_connection(&self) -> Result<RpcClient, ClientError> {
-        let mut tried: Vec<HostPort> =
+        Ok(self.reach_any(None).await?.1)
+    }
+
+    /// Like [`Client::any_connection`], but the broker that got this `question` the last time comes last. Each
+    /// answer of a broker with old metadata can cost a request timeout.
+    pub(crate) async fn connection_to_ask(&self, question: Question) -> Result<RpcClient, ClientError> {
+        let last = self.known.with_now(|known| known.last_asked.get(&question).cloned());
+        let (address, connection) = self.reach_any(last).await?;
+        self.known.with_now(|known| {
+            if known.last_asked.len() >= QUESTIONS_MAX {
+                known.last_asked.clear();
+            }
+            known.last_asked.insert(question, address);
+        });
+        Ok(connection)
+    }
+
+    async fn reach_any(&self, avoided: Option<HostPort>) -> Result<(HostPort, RpcClient), ClientError> {
+        let brokers: Vec<HostPort> =
             self.known.with(|known| known.cluster.brokers.values().cloned().collect()).await;
+        let is_avoided = |address: &HostPort| brokers.len() > 1 && avoided.as_ref() == Some(address);
+        let (last, mut tried): (Vec<_>, Vec<_>) = brokers.iter().cloned().partition(is_avoided);
         let first = if tried.is_empty() {
             tried.extend_from_slice(&self.bootstrap);
             self.known.with_now(|known| known.next_turn(tried.len()))
@@ -139,7 +172,7 @@ impl Client {
             self.runtime.random_below(tried.len() as u64) as usize
         };
         tried.rotate_left(first);
-        for address in self.bootstrap.iter() {
+        for address in last.iter().chain(self.bootstrap.iter()) {
             if !tried.contains(address) {
                 tried.push(address.clone());
             }
@@ -149,7 +182,7 @@ impl Client {
             Box::pin(async move {
                 match self.pool.get(address, Purpose::General).await {
                     Err(error) if !error.is_authentication() => Err(error),
-                    decided => Ok(decided),
+                    decided => Ok(decided.map(|connection| (address.clone(), connection))),
                 }
             })
         };
@@ -170,7 +203,8 @@ impl Client {
         topics: Option<&[TopicName]>,
         create: bool,
     ) -> Result<(MetadataResponse, BTreeMap<TopicName, ErrorCode>), ClientError> {
-        let connection = self.any_connection().await?;
+        let connection =
+            self.connection_to_ask(Question::Metadata(topics.and_then(<[_]>::first).cloned())).await?;
         let named =
             |name: &TopicName| MetadataRequestTopic { name: Some(Str::from(name)), ..Default::default() };
         let request = MetadataRequest {

@@ -23,6 +23,7 @@ use milena_types::{ErrorCode, NodeId};
 use milena_wire::Str;
 use milena_wire::messages::find_coordinator_request::FindCoordinatorRequest;
 
+use crate::client::Question;
 use crate::pool::Purpose;
 use crate::{Client, ClientError, HostPort};
 
@@ -82,7 +83,7 @@ impl Client {
         if unknown.is_empty() {
             return Ok(found);
         }
-        let connection = self.any_connection().await?;
+        let connection = self.connection_to_ask(Question::GroupCoordinator).await?;
         let version = connection.versions().pick::<FindCoordinatorRequest>()?;
         let asked = match version >= SEVERAL_KEYS_SINCE {
             true => ask_together(&connection, version, &unknown).await?,
@@ -99,7 +100,7 @@ impl Client {
 
     /// Asks a broker once for the coordinator of a transactional id. The caller remembers the answer.
     pub(crate) async fn find_transaction_coordinator(&self, id: &str) -> Result<Coordinator, ClientError> {
-        let connection = self.any_connection().await?;
+        let connection = self.connection_to_ask(Question::TransactionCoordinator).await?;
         let version = connection.versions().pick_up_to::<FindCoordinatorRequest>(SEVERAL_KEYS_SINCE - 1)?;
         let request =
             FindCoordinatorRequest { key: Str::copy_from(id), key_type: TRANSACTION, ..Default::default() };

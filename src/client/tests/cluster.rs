@@ -19,7 +19,9 @@ use milena_client::{
 };
 use milena_rpc::{Call, Limits, Reply, Request, Service, serve};
 use milena_runtime::BoxFuture;
-use milena_types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, Timestamp, TopicId, TopicName};
+use milena_types::{
+    ErrorCode, LeaderEpoch, Offset, PartitionIndex, Timestamp, TopicId, TopicName, TopicPartition,
+};
 use milena_wire::messages::api_versions_response::{ApiVersion, ApiVersionsResponse};
 use milena_wire::messages::create_topics_request::CreateTopicsRequest;
 use milena_wire::messages::create_topics_response::{CreatableTopicResult, CreateTopicsResponse};
@@ -64,6 +66,8 @@ struct Cluster {
     errors: Vec<ErrorCode>,
     produces: usize,
     identities: i64,
+    /// The node of each Metadata request.
+    asked: Vec<i32>,
 }
 
 struct Node {
@@ -222,7 +226,10 @@ impl Service for Node {
                 let api_keys = APIS.iter().map(api).collect();
                 Reply::of(&request, &ApiVersionsResponse { api_keys, ..Default::default() })
             }
-            ApiKey::Metadata => Reply::of(&request, &cluster.metadata(&request.decode().unwrap())),
+            ApiKey::Metadata => {
+                cluster.asked.push(self.id);
+                Reply::of(&request, &cluster.metadata(&request.decode().unwrap()))
+            }
             ApiKey::CreateTopics => Reply::of(&request, &cluster.create(&request.decode().unwrap())),
             ApiKey::ListOffsets => Reply::of(&request, &cluster.list(&request.decode().unwrap())),
             ApiKey::Fetch => Reply::of(&request, &cluster.fetch(self.id, &request.decode().unwrap())),
@@ -336,6 +343,22 @@ fn a_frozen_bootstrap_server_does_not_block_the_client() {
         (Client::new(&world.runtime(), bootstrap, ClientConfig::default()), world.runtime().clock.now());
     assert!(world.run(async move { client.list_topics().await }).is_ok());
     assert_eq!(world.runtime().clock.now().since(begin), Duration::from_secs(1));
+}
+
+/// That broker may be cut off from the others, and name itself as the leader again.
+#[test]
+fn metadata_is_not_requested_from_one_broker_twice_in_a_row() {
+    let Test { world, cluster, client, topic } = test();
+    let at = [TopicPartition { topic, partition: PartitionIndex(0) }];
+    cluster.lock().unwrap().asked.clear();
+    world.run(async move {
+        for _ in 0..20 {
+            client.refresh_metadata(&at).await.unwrap();
+        }
+    });
+    let asked = &cluster.lock().unwrap().asked;
+    assert_eq!(asked.len(), 20);
+    assert!(asked.windows(2).all(|pair| pair[0] != pair[1]), "{asked:?}");
 }
 
 fn expected(count: u32) -> Vec<(i64, u32)> {

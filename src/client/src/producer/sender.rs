@@ -18,6 +18,7 @@ use milena_wire::{Records, Str};
 use super::Inner;
 use super::batch::encode;
 use super::core::{Answer, Core, Outgoing};
+use crate::client::Question;
 use crate::error::{is_forbidden, is_stale_metadata};
 use crate::metadata::Leader;
 use crate::{Acks, ClientError, ProduceError};
@@ -131,7 +132,7 @@ async fn request_producer_id(inner: Arc<Inner>) {
     };
     loop {
         let attempt = async {
-            let reply = inner.client.any_connection().await?.call(&request).await?;
+            let reply = inner.client.connection_to_ask(Question::ProducerId).await?.call(&request).await?;
             match reply.error_code {
                 0 => Ok((ProducerId(reply.producer_id), ProducerEpoch(reply.producer_epoch))),
                 // the code names the cluster, although Write on any topic is enough
