@@ -29,11 +29,13 @@ pub(super) struct IdempotentOrder {
     producers: BTreeSet<u16>,
     /// Producers with a failed record.
     failed: BTreeSet<u16>,
+    /// The log start of each partition at its last read.
+    starts: BTreeMap<PlanPartition, Offset>,
 }
 
 impl IdempotentOrder {
     pub(super) fn new(plan: &Plan) -> IdempotentOrder {
-        IdempotentOrder { producers: idempotent(plan), failed: BTreeSet::new() }
+        IdempotentOrder { producers: idempotent(plan), failed: BTreeSet::new(), starts: BTreeMap::new() }
     }
 }
 
@@ -75,11 +77,17 @@ impl Oracle for IdempotentOrder {
                 self.failed.insert(record.producer);
                 Ok(())
             }
-            Observation::ReadAll { tp, records, .. } => {
+            Observation::ReadAll { tp, records, start, .. } => {
+                self.starts.insert(*tp, *start);
                 let counts = |record: RecordId| self.producers.contains(&record.producer);
                 first_appearances_in_order(*tp, records, counts, |_, _| false)
             }
-            Observation::Log { tp, batches } => sequences(*tp, batches, &self.failed),
+            Observation::Log { tp, batches } => {
+                // below the log start, a former leader may keep records that were never committed
+                let start = self.starts.get(tp).copied().unwrap_or(Offset::ZERO);
+                let deleted = batches.iter().take_while(|batch| batch.next <= start).count();
+                sequences(*tp, &batches[deleted..], &self.failed)
+            }
             _ => Ok(()),
         }
     }
@@ -100,6 +108,15 @@ mod tests {
     fn a_gap_in_the_sequences_is_reported() {
         let batches = vec![batch(0, 0, 0, 2), batch(2, 0, 3, 1)];
         assert_eq!(fires(&[Observation::Log { tp: TP, batches }]), ["idempotent-order"]);
+    }
+
+    #[test]
+    fn a_gap_counts_only_after_the_log_start() {
+        let from = |start| {
+            let batches = vec![batch(0, 0, 0, 2), batch(2, 0, 3, 1)];
+            fires(&[read_from(start, Vec::new()), Observation::Log { tp: TP, batches }]).contains(&RULE.id)
+        };
+        assert_eq!((from(1), from(2)), (true, false));
     }
 
     #[test]
