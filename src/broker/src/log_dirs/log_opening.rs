@@ -113,8 +113,9 @@ impl LogOpening {
         opened.map(|(log, is_created)| {
             let should_exist = is_created && !wanted.replica.is_new;
             let is_gone = should_exist && (was_missing || directory.is_new());
-            // an eligible replica without any trace of a log never had one: its disk failed before the log was created
-            let is_recreated = should_exist && (is_gone || !wanted.replica.is_eligible);
+            // a replica that can lead and has no trace of a log never had one: its disk failed before the log was created
+            let can_lead = wanted.replica.is_eligible || wanted.replica.is_last_resort;
+            let is_recreated = should_exist && (is_gone || !can_lead);
             Opened { directory, log, is_recreated, is_gone }
         })
     }

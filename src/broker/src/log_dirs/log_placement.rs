@@ -24,6 +24,8 @@ pub(crate) struct ReplicaMetadata {
     pub has_other_replicas: bool,
     /// Whether it can become leader: it is in the ISR or the ELR.
     pub is_eligible: bool,
+    /// Whether the partition waits for it as its last leader, because the ISR and the ELR are empty.
+    pub is_last_resort: bool,
     /// Whether another broker leads and this replica is not in sync. Then no committed record depends on this log.
     pub is_out_of_sync: bool,
     /// Whether the log can be deleted: the replica is out of sync and not in the ELR, it was reported as not serving,
@@ -51,6 +53,9 @@ impl ReplicaMetadata {
             is_new,
             has_other_replicas: registration.replicas.len() > 1,
             is_eligible: registration.isr.contains(&node) || registration.elr.contains(&node),
+            is_last_resort: registration.isr.is_empty()
+                && registration.elr.is_empty()
+                && registration.last_known_elr == [node],
             is_out_of_sync,
             can_be_deleted: is_out_of_sync
                 && is_not_serving
@@ -115,6 +120,7 @@ mod tests {
             is_new: false,
             has_other_replicas: false,
             is_eligible: false,
+            is_last_resort: false,
             is_out_of_sync: false,
             can_be_deleted: false,
         }
