@@ -93,6 +93,10 @@ async fn settles(
             Ok(Some(lack)) => lack,
             Err(error) => error.to_string(),
         };
+        if world.now() + TIMEOUT / 2 >= deadline {
+            // the delays of `buggify!` sites can be longer than the plan's commit timeout, so that no rebalance ends
+            world.lock().marks.stop_buggify();
+        }
         if world.now() >= deadline {
             return Err(format!(
                 "group {id} is not at rest {TIMEOUT:?} after all faults were repaired: {lack}"

@@ -127,12 +127,16 @@ pub(super) fn watch_outages(context: &RunContext) {
 impl Watch {
     fn note_changes(&self, before: &Sample, now: &Sample) {
         let (context, failover) = (&self.context, self.context.failover());
-        for (old, new) in before.nodes.iter().zip(&now.nodes).filter(|(old, new)| old != new) {
+        let changed = before.nodes.iter().zip(&now.nodes).enumerate().filter(|(_, (old, new))| old != new);
+        for (index, (old, new)) in changed {
             let has_lost_power = new.power_cycles != old.power_cycles;
             if has_lost_power {
                 context.disrupt(Scope::Silence, INTERVAL);
             }
-            if has_lost_power || (new.is_silent && !old.is_silent) || new.disk_errors != old.disk_errors {
+            // a process that is back before the controller has noticed its end waits until its session expires
+            let is_unnoticed = new.incarnation != old.incarnation && !new.serves && self.is_unfenced(index);
+            let has_failed = (new.is_silent && !old.is_silent) || new.disk_errors != old.disk_errors;
+            if has_lost_power || is_unnoticed || has_failed {
                 context.disrupt(Scope::All, failover);
             } else if (old.serves, old.is_up, old.is_silent, old.incarnation)
                 != (new.serves, new.is_up, new.is_silent, new.incarnation)
@@ -152,6 +156,12 @@ impl Watch {
             let span = if now.has_partial_cut() { shrink.max(failover) } else { failover };
             context.disrupt(Scope::All, if now.cut.is_empty() { RETRANSMISSION } else { span });
         }
+    }
+
+    /// Whether node `index` is one of several, and its last registration still counts as alive.
+    fn is_unfenced(&self, index: usize) -> bool {
+        let is_active = |image: &Image| image.is_active(NodeId(index as i32 + 1));
+        self.members.len() > 1 && self.context.cluster.metadata().with_image(is_active)
     }
 
     fn note_state(&self, now: &Sample) {

@@ -23,6 +23,7 @@ pub(super) const RULE: Rule = Rule {
 pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     Box::new(Reborn {
         brokers: Leaders::of_metadata(plan),
+        is_cluster: plan.nodes > 1,
         deleted: BTreeMap::new(),
         sent: BTreeSet::new(),
         acked: BTreeMap::new(),
@@ -32,6 +33,7 @@ pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
 pub(super) struct Reborn {
     /// Whether a broker may not know of a deletion yet, or a new leader of its predecessor's high watermark.
     brokers: Leaders,
+    is_cluster: bool,
     /// The topic ids whose deletion was acknowledged, and when.
     deleted: BTreeMap<TopicId, u64>,
     sent: BTreeSet<(TopicId, RecordId)>,
@@ -68,7 +70,7 @@ impl Reborn {
         id: TopicId,
         asked: u64,
         records: &[(Offset, Result<RecordId, String>)],
-        end: Offset,
+        end: Option<Offset>,
     ) -> Result<(), String> {
         for (offset, record) in records {
             let record =
@@ -83,9 +85,7 @@ impl Reborn {
                 ));
             }
         }
-        if self.brokers.may_be_old(asked) {
-            return Ok(());
-        }
+        let Some(end) = end.filter(|_| !self.brokers.may_be_old(asked)) else { return Ok(()) };
         let acked = self.acked.get(&id).into_iter().flatten();
         match acked.into_iter().find(|(offset, (_, when))| **offset >= end && *when <= asked) {
             Some((offset, (record, _))) => {
@@ -150,7 +150,8 @@ impl Oracle for Reborn {
             }
             OfId::Read { records, end, is_all } => {
                 self.lives(id, asked, "was read")?;
-                self.read(id, asked, records, *end)?;
+                // after an election a fetch may return a lower high watermark, but ListOffsets may not (KIP-207)
+                self.read(id, asked, records, (*is_all || !self.is_cluster).then_some(*end))?;
                 if *is_all { self.is_whole(id, asked, records) } else { Ok(()) }
             }
         }
@@ -241,6 +242,21 @@ mod tests {
         assert!(after_first(&[refused()]).is_empty());
         assert_eq!(after_first(&[Observation::Settled, refused()]), ["reborn"]);
         assert_eq!(fires_in(&plan, &[refused()]), ["reborn"], "no leader can lack a record yet");
+    }
+
+    #[test]
+    fn in_a_cluster_only_the_last_read_must_end_after_all_acknowledged_records() {
+        let mut plan = plan();
+        plan.nodes = 3;
+        let ends_at_0 = |is_all| {
+            let what = OfId::Read { records: vec![(Offset(0), Ok(record(9, 1)))], end: Offset(0), is_all };
+            let read = Observation::Reborn { id: id(2), asked: 9, what };
+            fires_in(
+                &plan,
+                &[of(2, OfId::Sent(record(9, 1))), of(2, acked(1, 0)), Observation::Settled, read],
+            )
+        };
+        assert_eq!((ends_at_0(false), ends_at_0(true)), (vec![], vec!["reborn"]));
     }
 
     #[test]
