@@ -153,8 +153,10 @@ impl Selection {
                 "no topic matches `{name}`: * stands only alone; for a prefix, use --prefixed without it"
             ));
         }
-        // other faults of a name are allowed in a prefix
-        let is_illegal = |name: &&String| matches!(TopicName::new(name), Err(InvalidTopicName::Character(_)));
+        // `.` is no topic name, but a topic name can start with it
+        let is_illegal = |name: &&String| {
+            matches!(TopicName::new(name), Err(InvalidTopicName::Character(_) | InvalidTopicName::TooLong(_)))
+        };
         if let Some(name) = self.topic.iter().filter(|name| *name != WILDCARD).find(is_illegal) {
             return Err(format!("no topic can have the name `{name}`; for several topics, repeat --topic"));
         }
