@@ -549,7 +549,7 @@ impl Membership {
         }
     }
 
-    /// If the coordinator did not tell, a needless rebalance does less harm than a partition that nobody reads.
+    /// Without an answer it joins again too: a needless rebalance does less harm than an unread partition.
     fn described(&mut self, owned: Option<BTreeSet<TopicPartition>>, actions: &mut Vec<Action>) {
         let (Phase::Stable, Some((_, Some(counts)))) = (&self.phase, &self.watched) else { return };
         if owned.is_some_and(|owned| assignor::covers(&owned, counts)) {
