@@ -181,14 +181,24 @@ impl Reader {
     }
 
     fn tls(&mut self) -> Tls {
+        let key = |name: &str, prefers_driver: bool| {
+            let key = format!("driver.{name}");
+            let sets_mode = matches!(name, "ssl" | "sslmode") && self.given(&key).is_some();
+            if prefers_driver && sets_mode { key } else { self.driver_key(name) }
+        };
+        let read = |prefers_driver| {
+            Tls::read(|name| self.given(&key(name, prefers_driver)))
+                .map_err(|(name, reason)| (key(name, prefers_driver), reason))
+        };
         // to ignore the stricter of two modes would weaken the connection without a word
-        let modes = (self.given("database.sslmode"), self.given("driver.sslmode"));
-        if matches!(modes, (Some(one), Some(other)) if !one.eq_ignore_ascii_case(&other)) {
-            self.refuse("driver.sslmode", "database.sslmode says something else; keep one of them");
+        match (read(false), read(true)) {
+            (Ok(one), Ok(other)) if other.mode > one.mode => other,
+            (Ok(one), Ok(_)) => one,
+            (Err((key, reason)), _) | (_, Err((key, reason))) => {
+                self.refuse(&key, reason);
+                Tls::default()
+            }
         }
-        Tls::read(|name| self.given(&self.driver_key(name)))
-            .map_err(|(name, reason)| self.refuse(&self.driver_key(name), reason))
-            .unwrap_or_default()
     }
 
     fn login(&mut self) -> Login {

@@ -272,7 +272,14 @@ fn a_partitioned_table_must_be_captured_under_a_published_name() {
 
 #[test]
 fn keys_for_the_driver_can_demand_tls() {
-    for line in ["database.ssl=true", "driver.sslmode=verify-full", "driver.ssl=false database.ssl=true"] {
+    for line in [
+        "database.ssl=true",
+        "driver.sslmode=verify-full",
+        "driver.ssl=false database.ssl=true",
+        "driver.ssl=true database.ssl=false",
+        "driver.sslmode=verify-full database.sslmode=prefer",
+        "driver.sslmode=disable database.sslmode=verify-full",
+    ] {
         assert_eq!(settings(line).login.tls.mode, crate::tls::Mode::VerifyFull, "{line}");
     }
 }
@@ -329,7 +336,7 @@ fn what_is_not_supported_is_refused_by_its_key() {
     assert_eq!(refused("column.mask.hash.SHA-256.with.salt.secret=a"), ["column.mask.hash"]);
     assert_eq!(refused("database.channelBinding=require"), ["database.channelBinding"]);
     assert_eq!(refused("driver.channelBinding=require"), ["driver.channelBinding"]);
-    assert_eq!(refused("driver.sslmode=verify-full database.sslmode=prefer"), ["driver.sslmode"]);
+    assert_eq!(refused("driver.sslmode=verify-ca database.sslmode=prefer"), ["driver.sslmode"]);
     assert_eq!(refused("message.key.columns=a"), ["message.key.columns"]);
 }
 
