@@ -76,7 +76,8 @@ async fn process(session: &Session, client: &Client, version: i16) {
     assert!(partial.send(record(name, &"x".repeat(2_000_000))).await.is_err());
     assert!(matches!(partial.commit().await, Err(TransactionError::Produce(_))));
     producer.close().await.unwrap();
-    assert_eq!(consumer.committed([input.clone()]).await.unwrap()[&input].offset.get(), 2);
+    let committed = &consumer.committed([input.clone()]).await.unwrap()[&input];
+    assert_eq!((committed.offset.get(), committed.leader_epoch.get()), (2, 0));
     assert_eq!(read(session, name, &["--read-committed"]), "ONE\nTWO\n");
     assert_eq!(read(session, name, &[]), "never\nONE\nTWO\nnever\n");
 }

@@ -260,10 +260,12 @@ mod tests {
 
     #[test]
     fn acls_that_could_never_apply_are_refused() {
+        let long_list = format!("ann --topic {} -o read", ["orders"; 40].join(","));
         for (line, reason) in [
             ("user:ann --topic t -o read", "with this case"),
             ("ann --topic t* -o read", "use --prefixed"),
             ("ann --topic orders,payments -o read", "repeat --topic"),
+            (&long_list, "repeat --topic"),
             ("ann --group g -o write", "a Group has no operation Write"),
             ("ann --topic t -o read --host example.com", "host names never match"),
             ("ann --topic t", "say what for"),
