@@ -156,8 +156,11 @@ async fn attempt(
         topics: all.chunk_by(|(one, _), (next, _)| one.topic == next.topic).map(topic).collect(),
         ..OffsetCommitRequest::default()
     };
-    let reply = connection.call_at(version, &request).await?;
-    refused(&reply, offsets, ids, version > LAST_WITH_NAMES)
+    let reply = connection.call_at(version, &request).await;
+    if reply.is_err() {
+        inner.inbox.with(|inbox| offsets.keys().for_each(|at| inbox.commit_unanswered(at))).await;
+    }
+    refused(&reply?, offsets, ids, version > LAST_WITH_NAMES)
 }
 
 fn partition(at: &TopicPartition, offset: &CommittedOffset) -> OffsetCommitRequestPartition {

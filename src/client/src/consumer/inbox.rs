@@ -431,7 +431,7 @@ impl Inbox {
     }
 
     /// The positions to commit: after the records that the application has finished with, or with `received`
-    /// after those that it has. With `news`, those that are committed already are left out.
+    /// after those that it has. With `news`, those that are sure to be committed already are left out.
     pub(super) fn processed(&mut self, received: bool, news: bool) -> BTreeMap<TopicPartition, Position> {
         self.park();
         let mut processed = BTreeMap::new();
@@ -440,7 +440,9 @@ impl Inbox {
                 Hand::Records(hand, before) if hand == at && !received => Some(*before),
                 _ => partition.position,
             };
-            let is_new = |position: &Position| !news || partition.committed != Some(*position);
+            let is_new = |position: &Position| {
+                !news || partition.has_unanswered_commit || partition.committed != Some(*position)
+            };
             if let Some(position) = position.filter(is_new) {
                 processed.insert(at.clone(), position);
             }
@@ -457,6 +459,13 @@ impl Inbox {
     pub(super) fn committed(&mut self, at: &TopicPartition, position: Position) {
         if let Some(partition) = self.partitions.get_mut(at) {
             partition.committed = Some(position);
+        }
+    }
+
+    /// A commit for `at` got no answer.
+    pub(super) fn commit_unanswered(&mut self, at: &TopicPartition) {
+        if let Some(partition) = self.partitions.get_mut(at) {
+            partition.has_unanswered_commit = true;
         }
     }
 

@@ -111,6 +111,16 @@ fn markers_and_compacted_records_are_skipped_and_committed() {
 }
 
 #[test]
+fn a_position_is_committed_again_if_an_older_commit_may_still_arrive() {
+    let mut test = Test::new(&[0, 1]);
+    test.inbox.commit_unanswered(&at(1));
+    for (at, position) in test.inbox.processed(true, true) {
+        test.inbox.committed(&at, position);
+    }
+    assert_eq!(test.inbox.processed(true, true).into_keys().collect::<Vec<_>>(), [at(1)]);
+}
+
+#[test]
 fn partitions_take_turns_after_each_fetched_chunk() {
     let mut test = Test::new(&[0, 1]);
     for index in [0, 0, 1] {

@@ -22,6 +22,14 @@ pub(super) struct Position {
     pub(super) epoch: LeaderEpoch,
 }
 
+impl Position {
+    /// Whether a leader in `leader_epoch` was replaced before the record before this position was written. If it does not
+    /// know that, it calls the position out of range. -1: the epoch is unknown.
+    pub(super) fn is_newer_than(self, leader_epoch: LeaderEpoch) -> bool {
+        leader_epoch.get() >= 0 && leader_epoch < self.epoch
+    }
+}
+
 /// Where the next fetch starts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Start {
@@ -118,6 +126,8 @@ pub(super) struct Partition {
     pub(super) position: Option<Position>,
     /// The last successful commit.
     pub(super) committed: Option<Position>,
+    /// A commit got no answer. It may still arrive, and then replaces newer ones.
+    pub(super) has_unanswered_commit: bool,
     /// The newest leader epoch in which the start of the next fetch was found to be valid.
     pub(super) checked: LeaderEpoch,
     pub(super) is_paused: bool,
@@ -138,6 +148,7 @@ impl Partition {
             start,
             position: None,
             committed: None,
+            has_unanswered_commit: false,
             checked: LeaderEpoch(-1),
             is_paused: false,
             is_revoked: false,

@@ -315,8 +315,8 @@ async fn refused(inner: &Inner, wanted: &Wanted, leader: Leader, code: i16) -> R
         return Ok(());
     }
     if error.code() == Some(ErrorCode::OffsetOutOfRange) {
-        if leader.epoch.get() >= 0 && leader.epoch < from.epoch {
-            // a leader that was replaced without knowing it has a short log; a reset would repeat or skip records
+        if from.is_newer_than(leader.epoch) {
+            // a reset would repeat or skip records
             sometimes!("a consumer keeps its position although a replaced leader lacks it");
             tracing::warn!(
                 "offset {} of {at} is from leader epoch {}, and broker {} is still in {}; looking for the new leader",
