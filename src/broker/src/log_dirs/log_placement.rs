@@ -26,10 +26,11 @@ pub(crate) struct ReplicaMetadata {
     pub is_eligible: bool,
     /// Whether the partition waits for it as its last leader, because the ISR and the ELR are empty.
     pub is_last_resort: bool,
-    /// Whether another broker leads and this replica is not in sync. Then no committed record depends on this log.
+    /// Whether another broker leads and this replica is neither in the ISR nor in the ELR. Then no committed record
+    /// depends on this log.
     pub is_out_of_sync: bool,
-    /// Whether the log can be deleted: the replica is out of sync and not in the ELR, it was reported as not serving,
-    /// so that it cannot join the ISR before the next report, and enough other replicas are complete.
+    /// Whether the log can be deleted: the replica is out of sync, it was reported as not serving, so that it cannot
+    /// join the ISR before the next report, and enough other replicas are complete.
     pub can_be_deleted: bool,
 }
 
@@ -47,20 +48,18 @@ impl ReplicaMetadata {
         let assigned = reported.map(resolve);
         let is_not_serving = assigned != reported || reported.is_some_and(|id| NOT_SERVING.contains(&id));
         let is_led_elsewhere = registration.leader.is_some_and(|leader| leader != node);
-        let is_out_of_sync = is_led_elsewhere && !registration.isr.contains(&node);
+        let is_eligible = registration.isr.contains(&node) || registration.elr.contains(&node);
+        let is_out_of_sync = is_led_elsewhere && !is_eligible;
         ReplicaMetadata {
             assigned,
             is_new,
             has_other_replicas: registration.replicas.len() > 1,
-            is_eligible: registration.isr.contains(&node) || registration.elr.contains(&node),
+            is_eligible,
             is_last_resort: registration.isr.is_empty()
                 && registration.elr.is_empty()
                 && registration.last_known_elr == [node],
             is_out_of_sync,
-            can_be_deleted: is_out_of_sync
-                && is_not_serving
-                && !registration.elr.contains(&node)
-                && registration.isr.len() >= OTHER_COPIES_MIN,
+            can_be_deleted: is_out_of_sync && is_not_serving && registration.isr.len() >= OTHER_COPIES_MIN,
         }
     }
 }
@@ -106,7 +105,8 @@ pub(crate) fn place(
 
 #[cfg(test)]
 mod tests {
-    use milena_types::Uuid;
+    use milena_metadata::LeaderRecovery;
+    use milena_types::{LeaderEpoch, PartitionEpoch, Uuid};
 
     use super::*;
 
@@ -172,5 +172,28 @@ mod tests {
             let new = ReplicaMetadata { is_new: true, ..only_replica(assigned) };
             assert_eq!(place(&[], new, &[A, B], true), Ok(None));
         }
+    }
+
+    #[test]
+    fn a_replica_in_the_elr_waits_for_its_offline_directory() {
+        let placed = |elr: &[NodeId], found: &[DirectoryId]| {
+            let registration = Registration {
+                replicas: vec![NodeId(1), NodeId(2)],
+                directories: vec![A, C],
+                isr: vec![NodeId(1)],
+                elr: elr.to_vec(),
+                last_known_elr: Vec::new(),
+                removing: Vec::new(),
+                adding: Vec::new(),
+                leader: Some(NodeId(1)),
+                leader_recovery: LeaderRecovery::Recovered,
+                leader_epoch: LeaderEpoch(1),
+                partition_epoch: PartitionEpoch(1),
+            };
+            place(found, ReplicaMetadata::of(&registration, NodeId(2), false, |id| id), &[B], true)
+        };
+        assert_eq!(placed(&[NodeId(2)], &[]), Err(PlacementError::MaybeOffline));
+        assert_eq!(placed(&[NodeId(2)], &[B]), Err(PlacementError::MaybeOutdated(B)));
+        assert_eq!((placed(&[], &[]), placed(&[], &[B])), (Ok(None), Ok(Some(B))));
     }
 }
