@@ -46,6 +46,7 @@ use milena_runtime::BoxFuture;
 
 use crate::campaign::Cluster;
 use crate::plan::{Args, Plan, PlanError};
+use crate::workload::VOTERS;
 
 /// A family of faults. A seed uses all of it or nothing.
 pub struct Family {
@@ -268,7 +269,10 @@ impl Plan {
     /// Whether a former leader may go on answering clients that have not heard of the new one, with old but true
     /// data.
     pub fn may_have_two_leaders(&self) -> bool {
-        self.nodes > 1 && self.faults.iter().any(Fault::may_be_silent)
+        // a controller that is removed while it leads looks for its successor only after an election timeout, and a
+        // short session of its broker expires before that
+        let removes_voters = self.acts.iter().any(|act| act.kind == VOTERS);
+        self.nodes > 1 && (removes_voters || self.faults.iter().any(Fault::may_be_silent))
     }
 }
 
@@ -305,6 +309,17 @@ mod tests {
     #[test]
     fn kinds_that_are_listed_by_name_exist() {
         assert!(NEVER_SILENT.iter().all(|name| kind(name).is_some()));
+    }
+
+    #[test]
+    fn the_removal_of_a_voter_may_leave_two_leaders() {
+        let may_have_two = |line: &str| {
+            let plan: Plan =
+                format!("milena-plan form=2\nworld seed=1 nodes=3\ntopic\n{line}").parse().unwrap();
+            plan.may_have_two_leaders()
+        };
+        assert!(may_have_two("act at_us=1 client=0 kind=voters away_us=1 which=0"));
+        assert!(!may_have_two("act at_us=1 client=0 kind=create-topic number=8 partitions=1"));
     }
 
     #[test]

@@ -159,6 +159,7 @@ impl Oracle for Altered {
                     shown: None,
                 });
             }
+            OfConfig::Acked { .. } if self.brokers.is_too_late() => {}
             OfConfig::Acked { number } => {
                 let one = topic.find(*number);
                 // alterations that were shown before were done before
@@ -228,6 +229,15 @@ mod tests {
         for history in good {
             assert!(fires(history).is_empty(), "{history:?}");
         }
+    }
+
+    #[test]
+    fn a_broker_may_not_know_an_alteration_that_is_acknowledged_after_the_cluster_has_settled() {
+        let mut plan = plan();
+        plan.nodes = 3;
+        let early = [asked(1), acked(1), Observation::Settled, shown(9, 0, 0)];
+        assert_eq!(fires_in(&plan, &early), ["altered"]);
+        assert!(fires_in(&plan, &[asked(1), Observation::Settled, acked(1), shown(9, 0, 0)]).is_empty());
     }
 
     #[test]

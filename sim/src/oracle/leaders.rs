@@ -29,6 +29,11 @@ impl Leaders {
         }
     }
 
+    /// Whether a change that is acknowledged now came too late: settling has not waited for all brokers to know it.
+    pub(super) fn is_too_late(&self) -> bool {
+        self.may_differ && self.settled.is_some()
+    }
+
     /// Whether the reply to a request at `asked` may be outdated.
     pub(super) fn may_be_old(&self, asked: u64) -> bool {
         self.may_differ && self.settled.is_none_or(|settled| asked < settled)

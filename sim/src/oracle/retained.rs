@@ -25,8 +25,9 @@ pub(super) const RULE: Rule = Rule {
 pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     // if clocks jump, the age of records is unknown
     let is_steady = !plan.faults.iter().any(|fault| fault.kind.starts_with("clock"));
-    // records at the end that a crash lost were still there when retention deleted the first ones
+    // records at the end that a crash or a replaced leader lost were still there when retention deleted the first ones
     let is_whole = matches!(plan.last, Last::Nothing | Last::Stop)
+        && !plan.may_have_two_leaders()
         && plan.faults.iter().all(|fault| fault.data_loss() == DataLoss::Nothing && !fault.needs_restart());
     let of = |key: &str, is_told: bool| {
         let limit =
@@ -155,5 +156,17 @@ mod tests {
         assert_eq!(fires_with("retention.bytes", &[log(99)]), ["retained"]);
         assert!(fires_with("retention.bytes", &[log(100)]).is_empty());
         assert!(fires_with("retention.bytes", &[delete_asked(5), log(99)]).is_empty());
+    }
+
+    #[test]
+    fn a_log_may_be_too_small_if_a_replaced_leader_has_truncated_it() {
+        let log = Observation::Log { tp: TP, batches: vec![LogBatch { bytes: 99, ..batch(5, 0, 5, 1) }] };
+        let judged = |fault: &str| {
+            let text =
+                format!("milena-plan form=2\nworld seed=1 nodes=3\ntopic retention.bytes=100\n{fault}");
+            watch(&text.parse().unwrap()).observe(&log, 1)
+        };
+        assert!(judged("").is_err());
+        assert_eq!(judged("fault at_us=1 kind=node-cut other=0 us=9000000 way=out"), Ok(()));
     }
 }

@@ -78,7 +78,7 @@ pub(crate) struct Register {
     context: RunContext,
     client: Client,
     group: u16,
-    coordinator: Option<RpcClient>,
+    coordinator: Option<(NodeId, RpcClient)>,
 }
 
 impl Register {
@@ -98,7 +98,7 @@ impl Register {
 
     /// Sends one commit and reports the result.
     async fn commit(&mut self, offset: Offset) {
-        let Some(connection) = self.connection().await else { return };
+        let Some((_, connection)) = self.connection().await else { return };
         let partition = OffsetCommitRequestPartition {
             partition_index: PARTITION.index().get(),
             committed_offset: offset.get(),
@@ -126,16 +126,16 @@ impl Register {
         }
     }
 
-    /// Fetches the offset once and reports it. Returns whether there was an answer.
+    /// Fetches the offset once and reports it. Returns whether there was an answer that counts.
     pub(crate) async fn fetch(&mut self) -> bool {
-        let Some(connection) = self.connection().await else { return false };
+        let Some((node, connection)) = self.connection().await else { return false };
         let name = Str::from(&PARTITION.topic());
         let partition_indexes = vec![PARTITION.index().get()];
         let topic = OffsetFetchRequestTopics { name, partition_indexes, ..Default::default() };
         let group_id = Str::from(Register::group_id(self.group));
         let group = OffsetFetchRequestGroup { group_id, topics: Some(vec![topic]), ..Default::default() };
         let request = OffsetFetchRequest { groups: vec![group], ..Default::default() };
-        let asked = self.context.judge.tick();
+        let (asked, is_replaced) = (self.context.judge.tick(), self.is_replaced(node));
         let reply = connection.call_at(LAST_WITH_NAMES, &request).await.ok();
         let group = reply.and_then(|reply| reply.groups.into_iter().next());
         let group = group.filter(|group| group.error_code == ErrorCode::None.code());
@@ -145,6 +145,9 @@ impl Register {
             self.coordinator = None;
             return false;
         };
+        if is_replaced {
+            return false;
+        }
         let offset = (found.committed_offset >= 0).then_some(Offset(found.committed_offset));
         let metadata = found.metadata.unwrap_or_default();
         let is_whole = offset.map(|offset| offset.to_string()).unwrap_or_default() == *metadata;
@@ -152,9 +155,15 @@ impl Register {
         true
     }
 
-    /// A connection to the coordinator of the group.
-    async fn connection(&mut self) -> Option<RpcClient> {
-        if let Some(known) = self.coordinator.as_ref().filter(|known| known.broken().is_none()) {
+    /// Whether the controller has stopped `node` from leading. Until it knows that, it answers with the offsets that it has.
+    fn is_replaced(&self, node: NodeId) -> bool {
+        let cluster = &self.context.cluster;
+        cluster.plan().nodes > 1 && !cluster.metadata().with_image(|image| image.is_active(node))
+    }
+
+    /// The coordinator of the group, and a connection to it.
+    async fn connection(&mut self) -> Option<(NodeId, RpcClient)> {
+        if let Some(known) = self.coordinator.as_ref().filter(|(_, known)| known.broken().is_none()) {
             return Some(known.clone());
         }
         self.coordinator = coordinator(&self.client, &Register::group_id(self.group)).await;
@@ -163,7 +172,7 @@ impl Register {
 }
 
 /// Looks for the coordinator of `group` once, and connects to it.
-pub(super) async fn coordinator(client: &Client, group: &str) -> Option<RpcClient> {
+pub(super) async fn coordinator(client: &Client, group: &str) -> Option<(NodeId, RpcClient)> {
     let key = Str::copy_from(group);
     let request = FindCoordinatorRequest { coordinator_keys: vec![key], ..Default::default() };
     let reply = client.any_connection().await.ok()?.call(&request).await.ok()?;
@@ -178,5 +187,5 @@ pub(super) async fn coordinator(client: &Client, group: &str) -> Option<RpcClien
             client.connection(node).await.ok()?
         }
     };
-    Some(connection)
+    Some((node, connection))
 }

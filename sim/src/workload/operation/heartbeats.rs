@@ -60,7 +60,7 @@ async fn run(context: RunContext, runtime: Runtime, args: Args) {
     while !member.context.progress.is_over() {
         connection = match connection {
             Some(known) => member.step(&known).await.map(|()| known),
-            None => coordinator(&client, GROUP).await,
+            None => coordinator(&client, GROUP).await.map(|(_, connection)| connection),
         };
         runtime.sleep(Duration::from_micros(1_000 + member.random.between(0, number("pause_us")))).await;
     }

@@ -16,6 +16,7 @@ use milena_wire::messages::alter_partition_reassignments_request::{
 use super::Operation;
 use crate::campaign::RunContext;
 use crate::entropy::{Ratio, Salt, Stream};
+use crate::fault::Fault;
 use crate::oracle::Observation;
 use crate::plan::{Args, Plan};
 use crate::workload::{PlanPartition, client};
@@ -89,7 +90,11 @@ async fn alter(context: &RunContext, runtime: &Runtime, changes: &[ConfigChange]
 fn brokers(plan: &Plan, order: u64) -> Vec<i32> {
     let mut random = Stream::new(plan.seed, Salt::Workload, &format!("reassign {order}"));
     let mut left: Vec<i32> = (1..=i32::from(plan.nodes)).collect();
-    let count = random.between(u64::from(plan.min_insync_replicas()), u64::from(plan.replicas()));
+    // a log that was created again while its directory was offline is there twice later, and for an only replica an
+    // operator must choose between them
+    let may_be_twice = plan.disks > 1 && plan.faults.iter().any(Fault::needs_restart);
+    let fewest = plan.min_insync_replicas().max(if may_be_twice { 2 } else { 1 }).min(plan.replicas());
+    let count = random.between(u64::from(fewest), u64::from(plan.replicas()));
     (0..count).map(|_| left.remove(random.below(left.len() as u64) as usize)).collect()
 }
 
