@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use milena_broker::{Hosted, Snapshot, Standing};
-use milena_metadata::Partition;
+use milena_metadata::{Image, Partition};
 use milena_types::{LeaderEpoch, NodeId, Offset};
 
 use super::Cluster;
@@ -94,6 +94,20 @@ impl Cluster {
         let registered = snapshot.image.topic(&tp.topic_name()).and_then(|it| it.partition(tp.index()));
         let is_alone = |it: &Partition| it.isr.len() == 1 && it.elr.is_empty() && it.replicas.len() > 1;
         registered.is_some_and(is_alone) && partition.keeps_followers_back()
+    }
+
+    /// Whether this node runs and does not know the newest leaders of `topic`.
+    pub(crate) fn has_old_leaders(&self, topic: &str) -> bool {
+        let epochs = |image: &Image| -> Vec<LeaderEpoch> {
+            image
+                .topic(topic)
+                .iter()
+                .flat_map(|it| it.partitions.values())
+                .map(|it| it.leader_epoch)
+                .collect()
+        };
+        let broker = self.running().and_then(|running| running.broker.upgrade());
+        broker.is_some_and(|broker| epochs(&broker.snapshot_now().image) < self.agreement.with_image(epochs))
     }
 
     /// Whether no running node moves a replica to another log directory.

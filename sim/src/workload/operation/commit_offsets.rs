@@ -22,7 +22,7 @@ use crate::campaign::RunContext;
 use crate::entropy::{Salt, Stream};
 use crate::oracle::{Awaited, Observation, OfRegister};
 use crate::plan::Plan;
-use crate::workload::{PlanPartition, client};
+use crate::workload::{GROUPS_TOPIC, PlanPartition, client};
 
 /// The operation's name.
 pub(crate) const NAME: &str = "commit-offsets";
@@ -135,7 +135,7 @@ impl Register {
         let group_id = Str::from(Register::group_id(self.group));
         let group = OffsetFetchRequestGroup { group_id, topics: Some(vec![topic]), ..Default::default() };
         let request = OffsetFetchRequest { groups: vec![group], ..Default::default() };
-        let (asked, is_replaced) = (self.context.judge.tick(), self.is_replaced(node));
+        let (asked, may_be_old) = (self.context.judge.tick(), self.may_be_replaced(node));
         let reply = connection.call_at(LAST_WITH_NAMES, &request).await.ok();
         let group = reply.and_then(|reply| reply.groups.into_iter().next());
         let group = group.filter(|group| group.error_code == ErrorCode::None.code());
@@ -145,7 +145,7 @@ impl Register {
             self.coordinator = None;
             return false;
         };
-        if is_replaced {
+        if may_be_old {
             return false;
         }
         let offset = (found.committed_offset >= 0).then_some(Offset(found.committed_offset));
@@ -155,10 +155,11 @@ impl Register {
         true
     }
 
-    /// Whether the controller has stopped `node` from leading. Until it knows that, it answers with the offsets that it has.
-    fn is_replaced(&self, node: NodeId) -> bool {
+    /// Whether `node` may have been replaced without knowing it. Then it answers with the offsets that it has.
+    fn may_be_replaced(&self, node: NodeId) -> bool {
         let cluster = &self.context.cluster;
-        cluster.plan().nodes > 1 && !cluster.metadata().with_image(|image| image.is_active(node))
+        let member = cluster.members().nth(node.get() as usize - 1);
+        cluster.plan().nodes > 1 && member.is_some_and(|member| member.has_old_leaders(GROUPS_TOPIC))
     }
 
     /// The coordinator of the group, and a connection to it.
