@@ -10,7 +10,6 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use milena_config::{Dynamic, InvalidConfig, Settings, TopicConfig};
 use milena_log::names;
@@ -29,6 +28,7 @@ use crate::log_directories::LogDirectories;
 use crate::log_dirs::assignments::DirectoryReports;
 use crate::log_dirs::log_opening::{LogOpening, WantedLog};
 use crate::log_dirs::log_placement::ReplicaMetadata;
+use crate::log_dirs::reopen_schedule::ReopenSchedule;
 use crate::log_dirs::stray_logs::StrayLogs;
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
@@ -42,9 +42,6 @@ use crate::snapshot::{Hosted, Snapshot};
 
 /// How many logs are opened, created or closed at the same time. Each waits for the disk several times.
 pub(crate) const LOGS_AT_ONCE: usize = 16;
-
-/// How often a partition is opened again after an error of the disk.
-const REOPEN_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Applies committed metadata.
 pub(crate) struct MetadataUpdates {
@@ -84,7 +81,7 @@ impl MetadataUpdates {
             let mut new = Unpublished::default();
             let mut history_end = None;
             let mut is_cleaned_up = false;
-            let mut reopen_at = updates.runtime.now().monotonic.after(REOPEN_INTERVAL);
+            let mut reopening = ReopenSchedule::new(updates.runtime.now().monotonic);
             loop {
                 select! {
                     event = subscription.next() => match event {
@@ -102,12 +99,13 @@ impl MetadataUpdates {
                         // the metadata log has stopped, and reports the reason itself
                         None => return,
                     },
-                    () = updates.runtime.sleep_until(reopen_at), if history_end.is_some() => {
-                        reopen_at = updates.runtime.now().monotonic.after(REOPEN_INTERVAL);
-                        match updates.remove_offline().await {
-                            none if none.is_empty() => continue,
-                            topics => new.changed.extend(topics),
+                    () = updates.runtime.sleep_until(reopening.next()), if history_end.is_some() => {
+                        let topics = updates.remove_offline().await;
+                        reopening.reached(updates.runtime.now().monotonic, !topics.is_empty());
+                        if topics.is_empty() {
+                            continue;
                         }
+                        new.changed.extend(topics);
                     }
                 }
                 // the high watermark that the leader reported, not the end of the local log: the whole history must be
@@ -123,7 +121,10 @@ impl MetadataUpdates {
                         updates.clean_up(&new).await;
                     }
                     let changed = std::mem::take(&mut new.changed);
-                    updates.publish(&new.image, metalog.kraft_version(), changed).await;
+                    updates.publish(&new.image, metalog.kraft_version(), changed.clone()).await;
+                    if updates.has_logs_to_retry(&changed).await {
+                        reopening.failed(updates.runtime.now().monotonic);
+                    }
                 }
             }
         });
@@ -144,6 +145,22 @@ impl MetadataUpdates {
             deleted: &deleted.copied().collect(),
         };
         stray_logs.clean_up().await;
+    }
+
+    /// Whether an error of the disk has kept a log of one of `topics` from opening.
+    async fn has_logs_to_retry(&self, topics: &BTreeSet<TopicId>) -> bool {
+        if topics.is_empty() {
+            return false;
+        }
+        let snapshot = self.metadata.snapshot().await;
+        topics.iter().filter_map(|id| snapshot.image.topic_by_id(*id)).any(|topic| {
+            let ids = topic
+                .partitions
+                .keys()
+                .map(|index| TopicIdPartition { topic_id: topic.id, partition: *index });
+            ids.filter_map(|id| snapshot.hosted.get(&id))
+                .any(|hosted| matches!(hosted, Hosted::Offline { can_retry: true }))
+        })
     }
 
     /// Removes the partitions that had an error of the disk from the snapshot, so that they are opened again. Returns

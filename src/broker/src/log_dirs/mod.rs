@@ -7,5 +7,6 @@ pub(crate) mod damaged_replicas;
 pub(crate) mod log_opening;
 pub(crate) mod log_placement;
 pub(crate) mod log_removal;
+pub(crate) mod reopen_schedule;
 pub(crate) mod replica_moves;
 pub(crate) mod stray_logs;
