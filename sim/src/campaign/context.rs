@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use milena_runtime::Runtime;
 use milena_types::Offset;
@@ -55,6 +56,9 @@ struct State {
     reached: BTreeMap<(u16, PlanPartition), (Offset, u32)>,
     /// Records below these offsets were requested to be deleted.
     deleted: BTreeMap<PlanPartition, Offset>,
+    /// How many operators are removing a voter, and when the last one had finished.
+    removals: usize,
+    last_removal: Option<Duration>,
 }
 
 impl Progress {
@@ -108,6 +112,21 @@ impl Progress {
     /// Records of `tp` below this offset may have been deleted by request.
     pub(crate) fn deleted(&self, tp: PlanPartition) -> Option<Offset> {
         self.with(|state| state.deleted.get(&tp).copied())
+    }
+
+    /// An operator begins to remove a voter.
+    pub(crate) fn removal_begins(&self) {
+        self.with(|state| state.removals += 1);
+    }
+
+    /// That operator has finished, with or without success.
+    pub(crate) fn removal_ends(&self, now: Duration) {
+        self.with(|state| (state.removals, state.last_removal) = (state.removals - 1, Some(now)));
+    }
+
+    /// Whether an operator was removing a voter at any time after `time`.
+    pub(crate) fn has_removal_after(&self, time: Duration) -> bool {
+        self.with(|state| state.removals > 0 || state.last_removal.is_some_and(|last| last > time))
     }
 
     pub(crate) fn topic_made(&self) {

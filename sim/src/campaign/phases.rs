@@ -34,6 +34,9 @@ const STATE_INTERVAL: Duration = Duration::from_millis(250);
 const COMPACTION_TIME: Duration = Duration::from_secs(1);
 /// An operator acts on what nodes have not repaired by themselves after this time.
 const REPAIR_TIMEOUT: Duration = Duration::from_secs(45);
+/// A leader of the quorum that was removed looks for its successor after at most this time. Its broker may be fenced
+/// meanwhile.
+const RESIGNED: Duration = Duration::from_secs(2);
 /// How long the nodes are down at the last restart.
 const LAST_DOWN: Duration = Duration::from_millis(50);
 
@@ -125,7 +128,8 @@ fn tell_when_settled(context: &RunContext, plan: &Plan) {
         let world = &context.cluster.world;
         // until then a silent node may still be fenced
         world.sleep(session).await;
-        while !context.cluster.has_applied_all_metadata().await {
+        let may_lose_leader = || context.progress.has_removal_after(world.now().saturating_sub(RESIGNED));
+        while may_lose_leader() || !context.cluster.has_applied_all_metadata().await {
             world.sleep(POLL_INTERVAL).await;
         }
         context.observe(&Observation::Settled);

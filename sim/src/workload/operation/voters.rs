@@ -56,7 +56,10 @@ pub(super) const OPERATION: Operation = Operation {
             context.observe(&Observation::Did { what: "voters" });
             // after a single try, a removal that is truncated is not repeated
             let tries = if args.get::<u64>("away_us").unwrap_or(0).is_multiple_of(3) { 1 } else { TRIES };
-            if !operator.remove(id, tries).await {
+            context.progress.removal_begins();
+            let may_be_removed = operator.remove(id, tries).await;
+            context.progress.removal_ends(context.cluster.world.now());
+            if !may_be_removed {
                 return;
             }
             runtime.sleep(Duration::from_micros(args.get("away_us").unwrap_or(0))).await;

@@ -23,8 +23,8 @@ pub(super) struct Position {
 }
 
 impl Position {
-    /// Whether a leader in `leader_epoch` was replaced before the record before this position was written. If it does not
-    /// know that, it calls the position out of range. -1: the epoch is unknown.
+    /// Whether the record before it is from a later epoch than `leader_epoch` (-1: unknown). A leader in that epoch was
+    /// replaced, and may call the position out of range.
     pub(super) fn is_newer_than(self, leader_epoch: LeaderEpoch) -> bool {
         leader_epoch.get() >= 0 && leader_epoch < self.epoch
     }
