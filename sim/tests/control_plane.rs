@@ -74,7 +74,7 @@ fn brokers_follow_changes_of_users_acls_and_quotas_under_faults() {
     use milena_sim::security;
     let twice = double_run(0, security::LIMIT, security::run_phases);
     let mut runs = vec![twice.unwrap_or_else(|difference| panic!("{difference}")).expect()];
-    runs.extend((1..4).map(|seed| security::execute(seed).expect()));
+    runs.extend((1..8).map(|seed| security::execute(seed).expect()));
     for event in [
         "revoked on an open connection",
         "produced",
