@@ -57,4 +57,13 @@ mod tests {
         assert_eq!([true; 7].map(&mut wait), [500, 1_000, 2_000, 4_000, 8_000, 16_000, 30_000]);
         assert_eq!([false, true].map(wait), [30_000, 500]);
     }
+
+    #[test]
+    fn another_failure_does_not_put_off_the_next_try() {
+        let start = Instant::default();
+        let mut schedule = ReopenSchedule::new(start);
+        schedule.failed(start);
+        schedule.failed(start.after(FIRST / 2));
+        assert_eq!(schedule.next(), start.after(FIRST));
+    }
 }
