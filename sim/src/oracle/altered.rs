@@ -159,7 +159,7 @@ impl Oracle for Altered {
                     shown: None,
                 });
             }
-            OfConfig::Acked { .. } if self.brokers.is_too_late() => {}
+            OfConfig::Acked { .. } if self.brokers.have_settled() => {}
             OfConfig::Acked { number } => {
                 let one = topic.find(*number);
                 // alterations that were shown before were done before

@@ -1,6 +1,6 @@
 //! Whether a reply may be outdated. A silent leader is replaced and goes on answering clients until it hears of the
-//! new one, and brokers learn one after the other what the controller decided. After the cluster has settled, no
-//! reply may be outdated.
+//! new one, and brokers learn one after the other what the controller decided. After the cluster has settled, a
+//! reply may lack only what changed later.
 
 use super::Observation;
 use crate::plan::Plan;
@@ -29,8 +29,8 @@ impl Leaders {
         }
     }
 
-    /// Whether a change that is acknowledged now came too late: settling has not waited for all brokers to know it.
-    pub(super) fn is_too_late(&self) -> bool {
+    /// Whether there are several brokers and they have settled, so that nothing waits until all know of a new change.
+    pub(super) fn have_settled(&self) -> bool {
         self.may_differ && self.settled.is_some()
     }
 

@@ -1,5 +1,6 @@
 //! Retention deletes no record too early: none that is younger than `retention.ms`, and never so much that less
-//! than `retention.bytes` is left. Records that were deleted by request do not count.
+//! than `retention.bytes` is left. Records that were deleted by request do not count. The size is checked only in plans
+//! in which no log can lose its end.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
