@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::{Operation, raw};
 use crate::oracle::Observation;
+use crate::oracle::disruptions::Scope;
 use crate::plan::Args;
 
 /// How long it tries to connect.
@@ -32,7 +33,14 @@ pub(super) const OPERATION: Operation = Operation {
             if held.len() > 1 {
                 context.observe(&Observation::Did { what: "crowd" });
             }
-            runtime.sleep(Duration::from_micros(args.get("us").unwrap_or(1))).await;
+            let span = Duration::from_micros(args.get("us").unwrap_or(1));
+            // the plan's other clients may take the other half, and a full node refuses new connections
+            let may_fill =
+                |knobs: &Args| knobs.get("max.connections").is_ok_and(|max| held.len() as u64 * 2 >= max);
+            if context.cluster.plan().knobs.iter().any(may_fill) {
+                context.disrupt(Scope::All, span);
+            }
+            runtime.sleep(span).await;
         })
     },
 };
