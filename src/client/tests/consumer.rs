@@ -168,6 +168,26 @@ fn an_expired_member_joins_again_and_continues_at_the_last_commit() {
 }
 
 #[test]
+fn a_position_is_committed_again_after_a_late_commit_has_replaced_it() {
+    let brokers = brokers(1);
+    let (client, state) = (brokers.client(), brokers.clone());
+    brokers.world.run(async move {
+        let committed = || state.state().group.offsets[&(TOPIC.to_owned(), 0)].0;
+        let mut consumer = consumer(&client, manual());
+        read(&mut consumer, 2).await;
+        state.state().delays_commit = true;
+        consumer.commit().await.unwrap();
+        read(&mut consumer, 2).await;
+        consumer.commit().await.unwrap();
+        assert_eq!(committed(), 4);
+        state.deliver_late_commit();
+        assert_eq!(committed(), 2);
+        consumer.commit().await.unwrap();
+        assert_eq!(committed(), 4);
+    });
+}
+
+#[test]
 fn a_slow_application_keeps_its_membership_and_a_stuck_one_leaves() {
     let brokers = brokers(1);
     let (client, state) = (brokers.client(), brokers.clone());

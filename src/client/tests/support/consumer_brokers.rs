@@ -90,6 +90,9 @@ pub struct State {
     pub coordinator: i32,
     pub fetches: usize,
     pub commits: usize,
+    /// Whether the next commit stays on its way, unanswered, until `Brokers::deliver_late_commit`.
+    pub delays_commit: bool,
+    late_commit: Option<OffsetCommitRequest>,
     created: u64,
 }
 
@@ -159,6 +162,13 @@ impl Brokers {
         let bootstrap = vec!["node:9001".parse().unwrap(), "node:9002".parse().unwrap()];
         let config = ClientConfig { allow_auto_create_topics: false, ..ClientConfig::default() };
         Client::new(&self.world.runtime(), bootstrap, config)
+    }
+
+    /// The coordinator gets the commit that was delayed.
+    pub fn deliver_late_commit(&self) {
+        let request = self.state().late_commit.take().expect("a commit was delayed");
+        let id = self.state().coordinator;
+        Node { id, brokers: self.clone(), runtime: self.world.runtime() }.commit(&request);
     }
 
     /// Appends the numbers `values` to a partition, in one batch.
@@ -360,6 +370,14 @@ impl Node {
         OffsetCommitResponse { topics, ..Default::default() }
     }
 
+    fn commit_or_delay(&self, ticket: Ticket, request: OffsetCommitRequest) -> Call {
+        if std::mem::take(&mut self.brokers.state().delays_commit) {
+            self.brokers.state().late_commit = Some(request);
+            return Call::ready(Reply::Close { reason: "the commit is delayed".into() });
+        }
+        Call::ready(Reply::of(ticket, &self.commit(&request)))
+    }
+
     fn committed(&self, request: &OffsetFetchRequest) -> OffsetFetchResponse {
         let state = self.brokers.state();
         let group = &request.groups[0];
@@ -456,7 +474,7 @@ impl Service for Node {
                 self.brokers.state().group.leave(&request.decode().unwrap());
                 Call::ready(Reply::of(ticket, &LeaveGroupResponse::default()))
             }
-            ApiKey::OffsetCommit => Call::ready(Reply::of(ticket, &self.commit(&request.decode().unwrap()))),
+            ApiKey::OffsetCommit => self.commit_or_delay(ticket, request.decode().unwrap()),
             ApiKey::OffsetFetch => {
                 Call::ready(Reply::of(ticket, &self.committed(&request.decode().unwrap())))
             }
