@@ -25,6 +25,8 @@ const MACHINE_INTERVAL: Duration = Duration::from_millis(50);
 const AFTER_ERROR: Duration = Duration::from_millis(50);
 /// The time limit of a request.
 const REQUEST: Duration = Duration::from_secs(2);
+/// How much longer than the rebalance timeout a consumer waits for the answer to JoinGroup.
+const JOIN_GRACE: Duration = Duration::from_secs(5);
 /// How long a process runs on after it has dropped its consumer, which leaves the group in the background.
 const AFTER_DROP: Duration = Duration::from_secs(1);
 /// How long closing a consumer may take.
@@ -326,7 +328,11 @@ impl Member {
     async fn commit(&self, consumer: &Consumer) -> Next {
         let sent = self.context.cluster.world.now();
         let result = consumer.commit().await;
-        self.context.waited(&self.node, Awaited::Commit, sent, REQUEST);
+        // a refused commit waits for the consumer's JoinGroup, which a silent coordinator may have lost
+        let is_removed = matches!(result, Err(ConsumerError::MembershipLost { .. }));
+        let join = self.plan.session * SESSIONS_BUSY + JOIN_GRACE;
+        let timeout = if is_removed && self.plan.is_classic() { join } else { REQUEST };
+        self.context.waited(&self.node, Awaited::Commit, sent, timeout);
         match result {
             Ok(()) => Next::GoesOn,
             Err(error) => self.failed(&error).await,
