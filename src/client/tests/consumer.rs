@@ -188,6 +188,25 @@ fn a_position_is_committed_again_after_a_late_commit_has_replaced_it() {
 }
 
 #[test]
+fn a_commit_fails_if_the_rebalance_that_it_waits_for_removes_the_member() {
+    let brokers = brokers(1);
+    let (client, state, runtime) = (brokers.client(), brokers.clone(), brokers.world.runtime());
+    brokers.world.run(async move {
+        let config = ConsumerConfig { assignors: vec![Assignor::CooperativeSticky], ..manual() };
+        let mut one = consumer(&client, config.clone());
+        read(&mut one, 2).await;
+        let id = state.state().group.member_ids().pop();
+        state.state().loses_join_of = id;
+        follow(&state, consumer(&client, config));
+        runtime.sleep(Duration::from_secs(55)).await;
+        assert_eq!(one.assignment(), [at(0)], "it does not know yet that its session has expired");
+        let result = one.commit().await;
+        assert!(matches!(result, Err(ConsumerError::MembershipLost { .. })), "{result:?}");
+        assert!(state.state().group.offsets.is_empty());
+    });
+}
+
+#[test]
 fn a_slow_application_keeps_its_membership_and_a_stuck_one_leaves() {
     let brokers = brokers(1);
     let (client, state) = (brokers.client(), brokers.clone());

@@ -49,12 +49,20 @@ pub(super) async fn commit(inner: &Inner, what: What) -> Result<(), ConsumerErro
         _ => of_positions(inner.inbox.with(|inbox| inbox.processed(received, news)).await),
     };
     let mut retry = inner.client.retry_change(format!("committing offsets of group {group:?}"));
+    let mut has_waited = false;
     loop {
         let standing = inner.standing.with(|standing| standing.clone()).await;
         let ids = topic_ids(inner, &standing, &mut left, is_chosen).await?;
         if left.is_empty() {
-            return Ok(());
+            // the rebalance has taken the partitions whose offsets the application wants to have stored
+            let is_lost = has_waited && received;
+            return if is_lost {
+                Err(ConsumerError::MembershipLost { group: group.to_owned() })
+            } else {
+                Ok(())
+            };
         }
+        has_waited = false;
         let batch = left.iter().take(PARTITIONS_PER_REQUEST).map(|(at, offset)| (at.clone(), offset.clone()));
         let batch: CommittedOffsets = batch.collect();
         let error = match attempt(inner, group, &standing, &batch, &ids).await {
@@ -77,7 +85,10 @@ pub(super) async fn commit(inner: &Inner, what: What) -> Result<(), ConsumerErro
         };
         match fenced(inner, group, &standing, &error).await {
             Fenced::No => {}
-            Fenced::Waited => continue,
+            Fenced::Waited => {
+                has_waited = true;
+                continue;
+            }
             Fenced::Out(error) => return Err(error),
         }
         inner.client.coordinator_failed(group, &error).await;

@@ -17,6 +17,7 @@ use milena_wire::messages::fetch_response::{FetchResponse, FetchableTopicRespons
 use milena_wire::messages::find_coordinator_request::FindCoordinatorRequest;
 use milena_wire::messages::find_coordinator_response::{Coordinator, FindCoordinatorResponse};
 use milena_wire::messages::heartbeat_response::HeartbeatResponse;
+use milena_wire::messages::join_group_request::JoinGroupRequest;
 use milena_wire::messages::leave_group_response::LeaveGroupResponse;
 use milena_wire::messages::list_offsets_request::ListOffsetsRequest;
 use milena_wire::messages::list_offsets_response::{
@@ -93,6 +94,8 @@ pub struct State {
     /// Whether the next commit stays on its way, unanswered, until `Brokers::deliver_late_commit`.
     pub delays_commit: bool,
     late_commit: Option<OffsetCommitRequest>,
+    /// The member whose next JoinGroup is lost. Its connection ends a minute later.
+    pub loses_join_of: Option<String>,
     created: u64,
 }
 
@@ -378,6 +381,18 @@ impl Node {
         Call::ready(Reply::of(ticket, &self.commit(&request)))
     }
 
+    fn join_or_lose(&self, ticket: Ticket, request: JoinGroupRequest) -> Call {
+        let mut state = self.brokers.state();
+        if state.loses_join_of.take_if(|id| **id == *request.member_id).is_none() {
+            return later(ticket, state.group.join(request, self.runtime.clock.now()));
+        }
+        let runtime = self.runtime.clone();
+        Call::barrier(Box::pin(async move {
+            runtime.sleep(Duration::from_secs(60)).await;
+            Reply::Close { reason: "the request was lost".into() }
+        }))
+    }
+
     fn committed(&self, request: &OffsetFetchRequest) -> OffsetFetchResponse {
         let state = self.brokers.state();
         let group = &request.groups[0];
@@ -457,9 +472,7 @@ impl Service for Node {
                 &HeartbeatResponse { error_code: not_here, ..Default::default() },
             )),
             _ if !is_coordinator => Call::ready(Reply::Close { reason: "not the coordinator".into() }),
-            ApiKey::JoinGroup => {
-                later(ticket, self.brokers.state().group.join(request.decode().unwrap(), now))
-            }
+            ApiKey::JoinGroup => self.join_or_lose(ticket, request.decode().unwrap()),
             ApiKey::SyncGroup => {
                 later(ticket, self.brokers.state().group.sync(request.decode().unwrap(), now))
             }
