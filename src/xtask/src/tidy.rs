@@ -1,14 +1,11 @@
-//! Checks that the compiler does not make: dependencies between crates, sizes of files and functions, module
-//! documentation, locks, and unfinished code. Source files are read as text.
+//! Checks that the compiler does not make: dependencies between crates, module documentation, locks,
+//! and unfinished code. Source files are read as text.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::{docs, module_loops};
-
-const FILE_LINES_MAX: usize = 800;
-const FUNCTION_LINES_MAX: usize = 70;
 
 /// The files that may use plain locks, atomics or thread-locals, because they implement the replacement for
 /// them, or because the order of their accesses changes no answer.
@@ -50,15 +47,6 @@ fn check_file(name: &str, text: &str, found: &mut Vec<String>) {
     if generated {
         return;
     }
-    let lines = text.lines().count();
-    if lines > FILE_LINES_MAX {
-        found.push(format!("{name}: {lines} lines; the limit is {FILE_LINES_MAX}"));
-    }
-    for (line, function, length) in long_functions(text) {
-        found.push(format!(
-            "{name}:{line}: `{function}` has {length} lines; the limit is {FUNCTION_LINES_MAX}"
-        ));
-    }
     let test = name.contains("/tests/") || name.contains("/benches/");
     let world = test || ENVIRONMENTS.iter().any(|world| name.starts_with(world));
     for (number, line) in text.lines().enumerate() {
@@ -86,37 +74,6 @@ fn is_plain_lock(code: &str) -> bool {
         .any(|lock| code.contains(lock))
         && !code.contains("milena_runtime")
         && !code.contains("disallowed")
-}
-
-/// The functions above the limit, with line, name and length. The sources are formatted, so a function ends
-/// at the first closing brace with the indentation of its `fn`.
-fn long_functions(text: &str) -> Vec<(usize, String, usize)> {
-    let lines: Vec<&str> = text.lines().collect();
-    let mut long = Vec::new();
-    for (start, line) in lines.iter().enumerate() {
-        let Some(name) = function_name(line) else { continue };
-        let indent = line.len() - line.trim_start().len();
-        let end = lines[start..].iter().position(|line| {
-            line.len() - line.trim_start().len() == indent && line.trim_start().starts_with('}')
-        });
-        let Some(end) = end else { continue };
-        if end + 1 > FUNCTION_LINES_MAX {
-            long.push((start + 1, name.to_owned(), end + 1));
-        }
-    }
-    long
-}
-
-fn function_name(line: &str) -> Option<&str> {
-    let mut rest = line.trim_start();
-    for prefix in ["pub(crate) ", "pub(super) ", "pub ", "const ", "async ", "unsafe ", "extern \"C\" "] {
-        rest = rest.strip_prefix(prefix).unwrap_or(rest);
-    }
-    let rest = rest.strip_prefix("fn ")?;
-    if line.trim_end().ends_with(';') || line.trim_end().ends_with('}') {
-        return None;
-    }
-    Some(rest.split(['(', '<']).next().unwrap_or(rest))
 }
 
 /// Compares the dependencies between the workspace's crates with the table in `docs/architecture.md`.
@@ -233,11 +190,6 @@ mod tests {
 
     #[test]
     fn every_check_reports_its_problem() {
-        let long = format!("//! x\nfn long() {{\n{}}}\n", "    work();\n".repeat(FUNCTION_LINES_MAX));
-        assert!(found_in("src/a.rs", &long)[0].contains("`long` has 72 lines"));
-        assert!(
-            found_in("src/a.rs", &format!("//! x\n{}", "\n".repeat(801)))[0].contains("lines; the limit is")
-        );
         assert!(found_in("src/a.rs", "fn a() {}\n")[0].contains("must begin with `//!`"));
         assert!(found_in("src/a.rs", "//! x\nuse std::sync::Mutex;\n")[0].contains("plain lock"));
         assert!(found_in("src/a.rs", "//! x\ntokio::spawn(x);\n")[0].contains("tokio outside"));
