@@ -1,8 +1,10 @@
 //! Data that earlier releases stored must open whole. Each folder in `tests/data/stored` is named after the commit that
-//! wrote it, and holds a node that stopped, the same node after a kill, and what clients read from it.
+//! wrote it, and holds archives of nodes, with what clients read from them.
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
 
+#[path = "stored_data/platform.rs"]
+mod platform;
 mod support;
 
 use std::fs;
@@ -11,12 +13,13 @@ use std::process::Command;
 
 use support::{ANY_PORT, Scratch, Server, foreign, milena};
 
-/// The folders, oldest format first.
-fn releases() -> Vec<PathBuf> {
+/// The folders that have the given archive.
+fn releases(archive: &str) -> Vec<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/data/stored");
     let entries = fs::read_dir(&folder).expect("the folder can be listed");
     let mut releases: Vec<PathBuf> =
         entries.map(|entry| entry.expect("an entry can be read").path()).collect();
+    releases.retain(|release| release.join(format!("{archive}.tar.zst")).exists());
     releases.sort();
     assert!(!releases.is_empty(), "{} holds the data of releases", folder.display());
     releases
@@ -80,14 +83,14 @@ fn check(release: &Path, archive: &str) {
 
 #[test]
 fn data_of_earlier_releases_opens_whole_after_a_clean_stop() {
-    for release in releases() {
+    for release in releases("node") {
         check(&release, "node");
     }
 }
 
 #[test]
 fn data_of_earlier_releases_opens_whole_after_a_kill() {
-    for release in releases() {
+    for release in releases("killed") {
         check(&release, "killed");
     }
 }
