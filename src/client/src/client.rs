@@ -213,6 +213,9 @@ impl Client {
             ..MetadataRequest::default()
         };
         let reply = connection.call(&request).await?;
+        if reply.error_code == ErrorCode::RebootstrapRequired.code() {
+            self.rebootstrap().await;
+        }
         if reply.error_code != 0 {
             return Err(ClientError::api("asking for metadata", reply.error_code));
         }
@@ -238,6 +241,17 @@ impl Client {
         let keep: Vec<HostPort> = brokers.into_iter().chain(self.bootstrap.iter().cloned()).collect();
         self.pool.keep(&keep).await;
         Ok((reply, errors))
+    }
+
+    /// Forgets all brokers, so that the next request goes to a bootstrap server (KIP-1102). A proxy asks for
+    /// this when the addresses that it has handed out no longer lead to the right brokers.
+    async fn rebootstrap(&self) {
+        self.known.with_now(|known| {
+            known.cluster.brokers.clear();
+            known.fetched.clear();
+        });
+        self.coordinators.with_now(|coordinators| *coordinators = Coordinators::default());
+        self.pool.keep(&[]).await;
     }
 
     /// The current cluster metadata.
@@ -294,6 +308,14 @@ impl Client {
                 partitions.map(|(at, info)| (*at, info.leader.get() >= 0)).collect()
             })
             .await
+    }
+
+    /// Whether the current metadata has the topic of `at`, but not this partition.
+    pub(crate) fn lacks_partition(&self, at: &TopicPartition) -> bool {
+        self.known.with_now(|known| {
+            let topic = known.cluster.topics.get(&at.topic);
+            topic.is_some_and(|topic| !topic.partitions.contains_key(&at.partition))
+        })
     }
 
     /// The number of partitions of each of `topics` that exists, according to the current metadata, and those

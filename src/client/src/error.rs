@@ -64,6 +64,10 @@ impl ClientError {
 
     /// Whether the same call may succeed later.
     pub fn is_retriable(&self) -> bool {
+        // Kafka does not list it as retriable, because its clients handle it below their calls
+        if self.code() == Some(ErrorCode::RebootstrapRequired) {
+            return true;
+        }
         match self {
             ClientError::Rpc(error) => matches!(
                 error,

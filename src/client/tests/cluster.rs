@@ -68,6 +68,8 @@ struct Cluster {
     identities: i64,
     /// The node of each Metadata request.
     asked: Vec<i32>,
+    /// The node that answers Metadata with `REBOOTSTRAP_REQUIRED`.
+    retired: Option<i32>,
 }
 
 struct Node {
@@ -228,7 +230,11 @@ impl Service for Node {
             }
             ApiKey::Metadata => {
                 cluster.asked.push(self.id);
-                Reply::of(&request, &cluster.metadata(&request.decode().unwrap()))
+                let mut response = cluster.metadata(&request.decode().unwrap());
+                if cluster.retired == Some(self.id) {
+                    response.error_code = ErrorCode::RebootstrapRequired.code();
+                }
+                Reply::of(&request, &response)
             }
             ApiKey::CreateTopics => Reply::of(&request, &cluster.create(&request.decode().unwrap())),
             ApiKey::ListOffsets => Reply::of(&request, &cluster.list(&request.decode().unwrap())),
@@ -445,6 +451,60 @@ fn keys_select_the_partition_and_a_missing_topic_is_an_error() {
     let missing = ProducerRecord::new(TopicName::new("missing").unwrap(), "v");
     let error = test.world.run(async move { producer.send(missing).await.err().unwrap() });
     assert!(error.to_string().contains("UNKNOWN_TOPIC_OR_PARTITION"), "{error}");
+}
+
+#[test]
+#[allow(clippy::async_yields_async, reason = "the delivery is waited for later")]
+fn a_named_partition_may_appear_late_but_one_that_stays_missing_is_refused() {
+    let test = test();
+    let producer = Producer::new(&test.client, small());
+    let send = |topic: &str, partition| {
+        let producer = producer.clone();
+        let record =
+            ProducerRecord::new(TopicName::new(topic).unwrap(), "v").partition(PartitionIndex(partition));
+        test.world.run(async move { producer.send(record).await.unwrap() })
+    };
+    let late = send("orders", 3);
+    let beyond = send("orders", 9);
+    let unknown = send("missing", 0);
+
+    test.world.advance(Duration::from_secs(2));
+    test.cluster.lock().unwrap().topics.get_mut("orders").unwrap().1 = 4;
+
+    assert_eq!(test.world.run(late).unwrap().offset, Some(Offset(0)));
+    assert_eq!(
+        test.world.run(beyond).unwrap_err().to_string(),
+        "the record was refused: UNKNOWN_TOPIC_OR_PARTITION (topic orders has no partition 9; its last is 3)"
+    );
+    assert_eq!(
+        test.world.run(unknown).unwrap_err().to_string(),
+        "the record was refused: UNKNOWN_TOPIC_OR_PARTITION (topic missing does not exist)"
+    );
+}
+
+#[test]
+fn a_client_returns_to_its_bootstrap_server_when_a_broker_demands_it() {
+    let Test { world, cluster, .. } = test();
+    let client = Client::new(&world.runtime(), vec!["node:9001".parse().unwrap()], ClientConfig::default());
+    cluster.lock().unwrap().retired = Some(2);
+    cluster.lock().unwrap().asked.clear();
+
+    // no broker is asked twice in a row, so the second call goes to node 2
+    let lister = client.clone();
+    world.run(async move {
+        lister.list_topics().await.unwrap();
+        lister.list_topics().await.unwrap();
+    });
+    assert_eq!(cluster.lock().unwrap().asked, [1, 2, 1]);
+
+    // a single attempt shows what the demand leaves behind
+    let at = [TopicPartition { topic: TopicName::new("orders").unwrap(), partition: PartitionIndex(0) }];
+    let known = world.run(async move {
+        client.refresh_metadata(&at).await.unwrap();
+        let _ = client.refresh_metadata(&at).await;
+        client.cluster().await
+    });
+    assert_eq!(known.brokers, BTreeMap::new());
 }
 
 #[test]

@@ -584,6 +584,23 @@ impl<T> Core<T> {
         done
     }
 
+    /// Fails the queued batches of a partition that does not exist.
+    pub fn refuse_missing(&mut self, at: &TopicPartition, message: &str) -> Vec<Completion<T>> {
+        let Some(partition) = self.partitions.get_mut(at) else { return Vec::new() };
+        let queued = std::mem::take(&mut partition.queue);
+
+        let mut done = Vec::new();
+        for batch in queued {
+            let error = ProduceError::Refused {
+                code: ErrorCode::UnknownTopicOrPartition,
+                message: Some(message.to_owned()),
+                maybe_appended: batch.ambiguous,
+            };
+            self.fail(at.clone(), batch, error, &mut done);
+        }
+        done
+    }
+
     /// When time alone gives `drain` or `expire` something to do.
     pub fn next_deadline(&self, now: Instant) -> Option<Instant> {
         let timeout = self.config.delivery_timeout;

@@ -3,6 +3,7 @@
 mod batch;
 mod bulk;
 mod core;
+mod missing;
 mod partition;
 mod sender;
 mod transactional;
@@ -23,6 +24,7 @@ use crate::partitioner::{Sticky, partition_of_key};
 use crate::{Client, ClientError, ProduceError, ProducerConfig};
 pub use batch::Payload;
 use core::{Completion, Core};
+use missing::MissingPartitions;
 pub(crate) use partition::Identity;
 pub(crate) use transactional::InTransaction;
 
@@ -118,6 +120,10 @@ struct Status {
     closed: bool,
     finished: bool,
     refreshing: bool,
+    /// Whether a record has named its partition. Such a record is queued without a look at the metadata, so the
+    /// sender task must create its topic, or find out that the partition does not exist.
+    has_named_partitions: bool,
+    missing: MissingPartitions,
 }
 
 impl Drop for Handle {
@@ -159,7 +165,8 @@ impl Producer {
 
     /// Queues `record`. The records of a partition are sent in the order of these calls. Waits up to
     /// `max_block` for metadata and buffer space. If the call is dropped while it waits, the record is not
-    /// sent.
+    /// sent. The delivery fails with `UNKNOWN_TOPIC_OR_PARTITION` if the record names a partition that the brokers
+    /// do not know for five seconds.
     pub async fn send(&self, record: ProducerRecord) -> Result<Delivery, ProduceError> {
         let inner = &self.0.0;
         let timestamp = record.timestamp.unwrap_or_else(|| inner.client.runtime.clock.wall());
@@ -218,6 +225,7 @@ impl Inner {
         payload: &Payload,
     ) -> Result<PartitionIndex, ProduceError> {
         if let Some(partition) = partition {
+            self.status.with_now(|status| status.has_named_partitions = true);
             return Ok(partition);
         }
         let mut retry = self.client.retry(format!("asking about topic {topic}"));

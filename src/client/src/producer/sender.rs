@@ -98,27 +98,64 @@ fn topic_ids(
 /// Requests the metadata of `topics`, at most once per retry backoff.
 async fn refresh(inner: Arc<Inner>, topics: BTreeSet<TopicName>) {
     let topics: Vec<TopicName> = topics.into_iter().collect();
-    let denied: Vec<(TopicName, ClientError)> = match inner.client.ask_metadata(Some(&topics), false).await {
-        Ok((_, errors)) => errors
-            .into_iter()
-            .filter(|(_, code)| is_forbidden(*code))
-            .map(|(topic, code)| {
-                (topic.clone(), ClientError::api(format!("asking about topic {topic}"), code.code()))
-            })
-            .collect(),
-        Err(error) if error.is_denied() => topics.into_iter().map(|topic| (topic, error.clone())).collect(),
-        Err(error) => {
-            tracing::debug!("metadata of {topics:?}: {error}");
-            Vec::new()
+    let has_named_partitions = inner.status.with_now(|status| status.has_named_partitions);
+    let create = has_named_partitions && inner.client.config.allow_auto_create_topics;
+
+    match inner.client.ask_metadata(Some(&topics), create).await {
+        Ok((_, errors)) => {
+            for (topic, code) in &errors {
+                if is_forbidden(*code) {
+                    let error = ClientError::api(format!("asking about topic {topic}"), code.code());
+                    inner.complete(inner.core.with(|core| core.deny_queued(topic, &error)).await);
+                }
+            }
+            if has_named_partitions {
+                refuse_missing_partitions(&inner, &topics, &errors).await;
+            }
         }
-    };
-    for (topic, error) in denied {
-        inner.complete(inner.core.with(|core| core.deny_queued(&topic, &error)).await);
+        Err(error) if error.is_denied() => {
+            for topic in &topics {
+                inner.complete(inner.core.with(|core| core.deny_queued(topic, &error)).await);
+            }
+        }
+        Err(error) => tracing::debug!("metadata of {topics:?}: {error}"),
     }
+
     inner.changed.notify_one();
     inner.client.runtime.sleep(inner.config.retry_backoff).await;
     inner.status.with(|status| status.refreshing = false).await;
     inner.changed.notify_one();
+}
+
+/// Fails the records that wait for a partition that does not exist. `asked` and `errors` belong to the newest
+/// answer to Metadata.
+async fn refuse_missing_partitions(
+    inner: &Inner,
+    asked: &[TopicName],
+    errors: &BTreeMap<TopicName, ErrorCode>,
+) {
+    let waiting: Vec<TopicPartition> = inner.core.with_now(|core| core.waiting().cloned().collect());
+
+    let mut missing = Vec::new();
+    for at in waiting {
+        let is_missing = match errors.get(&at.topic) {
+            Some(code) => *code == ErrorCode::UnknownTopicOrPartition,
+            None => asked.binary_search(&at.topic).is_ok() && inner.client.lacks_partition(&at),
+        };
+        if is_missing {
+            missing.push(at);
+        }
+    }
+
+    let now = inner.client.runtime.clock.now();
+    for at in inner.status.with_now(|status| status.missing.observe(missing, now)) {
+        let topic = &at.topic;
+        let message = match inner.client.partitions(topic).await.len() {
+            0 => format!("topic {topic} does not exist"),
+            count => format!("topic {topic} has no partition {}; its last is {}", at.partition, count - 1),
+        };
+        inner.complete(inner.core.with(|core| core.refuse_missing(&at, &message)).await);
+    }
 }
 
 /// Requests a producer id (KIP-98) until it gets one or the error is permanent.
