@@ -2,6 +2,8 @@
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
 
+#[path = "command_line/produce.rs"]
+mod produce;
 mod support;
 #[path = "command_line/transactions.rs"]
 mod transactions;

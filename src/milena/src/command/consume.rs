@@ -18,6 +18,7 @@ use serde_json::{Value, json};
 
 use self::decode::{Decoded, Decoder};
 use super::http_login::HttpLogin;
+use super::separator::Separator;
 use super::{Bootstrap, Problem, schema};
 use crate::output;
 
@@ -61,9 +62,9 @@ pub struct Consume {
     /// Print each record as a JSON object: partition, offset, timestamp, key, value, headers
     #[arg(long)]
     json: bool,
-    /// Print the key and TEXT before the value
+    /// Print the key and TEXT before the value; \t is a tab, \xNN any byte
     #[arg(long, short = 'k', value_name = "TEXT", conflicts_with = "json")]
-    key_separator: Option<String>,
+    key_separator: Option<Separator>,
     /// Print keys and values that have a schema id as JSON
     #[arg(long, short = 'd')]
     decode: bool,
@@ -289,7 +290,7 @@ impl<'a> Printer<'a> {
             decoded.as_ref().map_or(raw.as_deref().unwrap_or_default(), |decoded| decoded.json.as_bytes())
         });
         Ok(match key_separator {
-            Some(separator) => output::bytes(&[key, separator.as_bytes(), value, b"\n"]),
+            Some(separator) => output::bytes(&[key, separator.bytes(), value, b"\n"]),
             None => output::bytes(&[value, b"\n"]),
         })
     }

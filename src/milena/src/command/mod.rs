@@ -18,6 +18,7 @@ pub mod password;
 pub mod produce;
 pub mod registry;
 pub mod schema;
+pub mod separator;
 pub mod serve;
 pub mod settings;
 pub mod sources;

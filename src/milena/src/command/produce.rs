@@ -10,11 +10,15 @@ use milena_client::{Acks, Compression, Delivery, Producer, ProducerConfig, Produ
 use milena_runtime::Runtime;
 use milena_types::{PartitionIndex, TopicName};
 
+use super::separator::Separator;
 use super::{Bootstrap, Problem};
 use crate::output;
 
 /// The maximum number of unacknowledged records. Above it, reading waits for the oldest one.
 const UNACKNOWLEDGED_MAX: usize = 10_000;
+
+/// What some editors put at the start of a UTF-8 file. It would become part of the first key.
+const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
 /// Sends each line of standard input as a record.
 #[derive(Args)]
@@ -28,9 +32,9 @@ pub struct Produce {
     /// The partition; by default it depends on the key, or is chosen freely
     #[arg(long, short = 'p')]
     partition: Option<i32>,
-    /// The text between key and value in each line
+    /// The text between key and value in each line; \t is a tab, \xNN any byte
     #[arg(long, short = 'k', value_name = "TEXT")]
-    key_separator: Option<String>,
+    key_separator: Option<Separator>,
     /// The replicas that must have a record: all, 1 (the leader) or 0 (none)
     #[arg(long, default_value = "all")]
     acks: AcksArgument,
@@ -69,8 +73,15 @@ enum Codec {
 /// Sends records until standard input ends.
 pub async fn run(runtime: &Runtime, produce: Produce) -> Result<(), Problem> {
     let topic = TopicName::new(&produce.topic).map_err(|error| error.to_string())?;
+    if produce.key_separator.as_ref().is_some_and(|separator| separator.bytes().contains(&b'\n')) {
+        return Err("the key separator contains a line end, so no line can contain it".to_owned());
+    }
+
     let client = produce.bootstrap.client(runtime).await?;
     let producer = Producer::new(&client, config(&produce));
+
+    let mut lines = 0u64;
+    let mut without_key = 0u64;
     let mut acknowledged = 0u64;
     let mut waiting = VecDeque::new();
     let mut partial = Vec::new();
@@ -78,8 +89,22 @@ pub async fn run(runtime: &Runtime, produce: Produce) -> Result<(), Problem> {
         let read = runtime.blocking(read_some).await.map_err(|error| format!("standard input: {error}"))?;
         let ended = read.is_empty();
         partial.extend_from_slice(&read);
-        for line in whole_lines(&mut partial, ended) {
+        for mut line in whole_lines(&mut partial, ended) {
+            lines += 1;
+            if lines == 1 && line.starts_with(BYTE_ORDER_MARK) {
+                line.drain(..BYTE_ORDER_MARK.len());
+            }
+
             let record = record(&topic, &produce, line);
+            if produce.key_separator.is_some() && record.key.is_none() {
+                without_key += 1;
+                if without_key == 1 {
+                    output::problem(format_args!(
+                        "warning: line {lines} has no key separator; such lines are sent without a key"
+                    ));
+                }
+            }
+
             waiting.push_back(
                 producer.send(record).await.map_err(|error| unacknowledged(acknowledged, &error))?,
             );
@@ -91,12 +116,19 @@ pub async fn run(runtime: &Runtime, produce: Produce) -> Result<(), Problem> {
             break;
         }
     }
+
     producer.close().await;
     while !waiting.is_empty() {
         acknowledged += settle(&mut waiting, acknowledged).await?;
     }
+
     let records = if acknowledged == 1 { "record" } else { "records" };
-    output::problem(format_args!("{acknowledged} {records} acknowledged"));
+    match without_key {
+        0 => output::problem(format_args!("{acknowledged} {records} acknowledged")),
+        _ => output::problem(format_args!(
+            "{acknowledged} {records} acknowledged, {without_key} without a key"
+        )),
+    }
     Ok(())
 }
 
@@ -129,14 +161,9 @@ fn config(produce: &Produce) -> ProducerConfig {
 }
 
 fn record(topic: &TopicName, produce: &Produce, line: Vec<u8>) -> ProducerRecord {
-    let separator =
-        produce.key_separator.as_deref().filter(|separator| !separator.is_empty()).map(str::as_bytes);
-    let split = separator.and_then(|separator| {
-        let at = line.windows(separator.len()).position(|window| window == separator)?;
-        Some((line[..at].to_vec(), line[at + separator.len()..].to_vec()))
-    });
+    let split = produce.key_separator.as_ref().and_then(|separator| separator.split(&line));
     let mut record = match split {
-        Some((key, value)) => ProducerRecord::new(topic.clone(), value).key(key),
+        Some((key, value)) => ProducerRecord::new(topic.clone(), value.to_vec()).key(key.to_vec()),
         None => ProducerRecord::new(topic.clone(), line),
     };
     record.partition = produce.partition.map(PartitionIndex);
