@@ -12,6 +12,9 @@ use serde_json::{Value, json};
 use support::cluster::wait_for;
 use support::{ANY_PORT, Scratch, Server, milena};
 
+#[path = "connect/topic_patterns.rs"]
+mod topic_patterns;
+
 /// Runs a command. Fails with all that it has printed.
 fn run(arguments: &[&str]) -> Result<String, String> {
     let output = milena(arguments).output().unwrap();

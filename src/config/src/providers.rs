@@ -2,7 +2,7 @@
 //! ships (KIP-297, KIP-421). Without `config.providers`, such text is left unchanged. The caller reads the
 //! files and environment variables.
 
-use regex::Regex;
+use milena_text::pattern::Pattern;
 
 use crate::environment::{SECRETS, password_in_file};
 use crate::network::listener_key;
@@ -62,7 +62,7 @@ struct Provider {
 
 enum Kind {
     /// Environment variables whose whole name matches this expression.
-    Environment(Regex),
+    Environment(Pattern),
     /// The keys of a properties file.
     File(AllowedPaths),
     /// The files of a directory.
@@ -86,10 +86,11 @@ fn kind(settings: &[Setting], name: &str) -> Result<Kind, ConfigError> {
     match class.value.trim().strip_prefix("org.apache.kafka.common.config.provider.") {
         Some("EnvVarConfigProvider") => {
             let Some(pattern) = of_provider("param.allowlist.pattern") else {
-                return Ok(Kind::Environment(Regex::new("").expect("the empty pattern is valid")));
+                return Ok(Kind::Environment(Pattern::new("(?s).*").expect("a constant pattern")));
             };
-            let whole = Regex::new(&format!("^(?:{})$", pattern.value));
-            whole.map(Kind::Environment).map_err(|_| refuse(pattern, "it is not a valid regular expression"))
+            Pattern::new(&pattern.value)
+                .map(Kind::Environment)
+                .map_err(|error| refuse(pattern, &format!("it is not a valid regular expression: {error}")))
         }
         Some("FileConfigProvider") => Ok(Kind::File(paths()?)),
         Some("DirectoryConfigProvider") => Ok(Kind::Directory(paths()?)),
@@ -228,7 +229,9 @@ impl Kind {
             Kind::Environment(_) if !path.is_empty() => {
                 Err(Missing::Unreadable("an environment variable has no path".to_owned()))
             }
-            Kind::Environment(allowed) if !allowed.is_match(key) => {
+            Kind::Environment(allowed)
+                if !allowed.matches(key).map_err(|error| Missing::Unreadable(error.to_string()))? =>
+            {
                 unset(format!("config.providers.{provider}.param.allowlist.pattern does not allow {key}"))
             }
             Kind::Environment(_) => match sources.variable(key) {

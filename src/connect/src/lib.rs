@@ -26,6 +26,7 @@ mod task;
 #[cfg(test)]
 mod tests;
 mod topic_creation;
+mod topic_pattern;
 mod validate;
 mod worker;
 

@@ -122,12 +122,12 @@ fn provided_values_reach_the_task_but_no_message() {
 #[test]
 fn the_first_matching_group_gives_a_topic_its_settings() {
     let text = "groups=a,b\ndefault.partitions=3\ndefault.replication.factor=2\ndefault.retention.ms=1\n\
-        a.include=x.*\na.exclude=xy\na.partitions=7\nb.include=x.\nb.cleanup.policy=compact";
+        a.include=x.*\na.exclude=(?!xz)x.\na.partitions=7\nb.include=x.\nb.cleanup.policy=compact";
     let config: Config =
         config(text).0.iter().map(|(key, value)| (format!("topic.creation.{key}"), value)).collect();
     let creation = TopicCreation::new(&config).unwrap().unwrap();
     let settings = |name| {
-        let topic = creation.topic(name);
+        let topic = creation.topic(name).unwrap();
         format!("{} {} {:?}", topic.partitions, topic.replication_factor, topic.configs)
     };
     assert_eq!(settings("xz"), "7 2 []");

@@ -2,7 +2,7 @@
 
 use milena_client::NewTopic;
 use milena_connect_api::{Config, Key, KeyType, Problem};
-use regex::Regex;
+use milena_text::pattern::{Pattern, TooMuchWork, matches_any};
 
 const PREFIX: &str = "topic.creation.";
 const DEFAULT: &str = "default";
@@ -12,15 +12,13 @@ const SIZES: [Key; 2] = [
 ];
 
 /// A regular expression that must match a whole name, as in Java.
-pub(crate) fn whole_match(key: &str, pattern: &str) -> Result<Regex, Problem> {
-    let whole = Regex::new(pattern).and_then(|_| Regex::new(&format!("^(?:{pattern})$")));
-    let reason = "Not a supported regular expression (there are no look-arounds and back references)";
-    whole.map_err(|_| Problem::invalid(key, pattern, reason))
+pub(crate) fn whole_match(key: &str, pattern: &str) -> Result<Pattern, Problem> {
+    Pattern::new(pattern).map_err(|error| Problem::invalid(key, pattern, format!("Invalid regex: {error}")))
 }
 
 struct Group {
-    include: Vec<Regex>,
-    exclude: Vec<Regex>,
+    include: Vec<Pattern>,
+    exclude: Vec<Pattern>,
     settings: Config,
 }
 
@@ -43,7 +41,7 @@ impl TopicCreation {
         for name in names.into_iter().filter(|name| *name != DEFAULT) {
             let prefix = format!("{PREFIX}{name}.");
             problems.extend(config.problems(&prefix, &SIZES));
-            let mut patterns = |what: &str| -> Vec<Regex> {
+            let mut patterns = |what: &str| -> Vec<Pattern> {
                 let key = format!("{prefix}{what}");
                 let all = config.list(&key).into_iter().map(|pattern| whole_match(&key, pattern));
                 all.filter_map(|regex| regex.map_err(|problem| problems.push(problem)).ok()).collect()
@@ -55,17 +53,24 @@ impl TopicCreation {
     }
 
     /// A group inherits only the number of partitions and replicas from the default.
-    pub fn topic(&self, name: &str) -> NewTopic {
-        let any = |patterns: &[Regex]| patterns.iter().any(|pattern| pattern.is_match(name));
-        let group = self.groups.iter().find(|group| any(&group.include) && !any(&group.exclude));
-        let settings = group.map_or(&self.default, |group| &group.settings);
+    pub fn topic(&self, name: &str) -> Result<NewTopic, TooMuchWork> {
+        let settings = self.settings_of(name)?;
         let size = |key: &str| settings.get(key).or(self.default.get(key)).unwrap_or_default();
         let is_own = |key: &str| ["include", "exclude", "partitions", "replication.factor"].contains(&key);
-        NewTopic {
+        Ok(NewTopic {
             name: name.to_owned(),
             partitions: size("partitions").parse().unwrap_or(-1),
             replication_factor: size("replication.factor").parse().unwrap_or(-1),
             configs: settings.0.clone().into_iter().filter(|(key, _)| !is_own(key)).collect(),
+        })
+    }
+
+    fn settings_of(&self, topic: &str) -> Result<&Config, TooMuchWork> {
+        for group in &self.groups {
+            if matches_any(&group.include, topic)? && !matches_any(&group.exclude, topic)? {
+                return Ok(&group.settings);
+            }
         }
+        Ok(&self.default)
     }
 }

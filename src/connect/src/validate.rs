@@ -164,8 +164,14 @@ fn sink(config: &Config) -> Vec<Problem> {
         };
         if topics.contains(&name) {
             problems.push(own("topics", format!("the list of topics ('topics=[{}]')", topics.join(", "))));
-        } else if regex.is_ok_and(|regex| regex.is_match(name)) {
-            problems.push(own("topics.regex", format!("the topics ('topics.regex={pattern}')")));
+        } else if let Ok(regex) = regex {
+            match regex.matches(name) {
+                Ok(true) => {
+                    problems.push(own("topics.regex", format!("the topics ('topics.regex={pattern}')")))
+                }
+                Ok(false) => {}
+                Err(error) => problems.push(Problem::invalid("topics.regex", pattern, error)),
+            }
         }
     }
     problems

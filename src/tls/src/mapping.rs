@@ -1,7 +1,7 @@
 //! `ssl.principal.mapping.rules`: a list of `RULE:pattern/replacement/[L|U]` and `DEFAULT`. The first rule whose
 //! pattern matches the whole distinguished name gives the user name.
 
-use regex::{Captures, Regex};
+use milena_text::pattern::{Pattern, Replacement, TooMuchWork};
 
 use crate::{TlsError, names};
 
@@ -10,23 +10,14 @@ pub(crate) struct MappingRules(Vec<Rule>);
 enum Rule {
     /// `DEFAULT`: the name as it is.
     Keep,
-    Replace(Replacement),
-}
-
-struct Replacement {
-    pattern: Regex,
-    /// The pattern, anchored at both ends.
-    whole: Regex,
-    parts: Vec<Part>,
-    case: Option<ChangeCase>,
+    Replace {
+        pattern: Pattern,
+        replacement: Replacement,
+        case: Option<ChangeCase>,
+    },
 }
 
 type ChangeCase = fn(&str) -> String;
-
-enum Part {
-    Char(char),
-    Group(usize),
-}
 
 impl MappingRules {
     pub(crate) fn parse(text: &str) -> Result<MappingRules, TlsError> {
@@ -39,7 +30,7 @@ impl MappingRules {
             let number = rules.len() + 1;
             let refuse =
                 |problem: &str| TlsError(format!("rule {number} of ssl.principal.mapping.rules {problem}"));
-            let (rule, after) = next_rule(rest).map_err(refuse)?;
+            let (rule, after) = next_rule(rest).map_err(|problem| refuse(&problem))?;
             rest = after.trim_start();
             if !rest.is_empty() && !rest.starts_with(',') {
                 return Err(refuse(MALFORMED));
@@ -49,20 +40,32 @@ impl MappingRules {
     }
 
     pub(crate) fn apply(&self, name: &str) -> Result<String, TlsError> {
-        let apply = |rule: &Rule| match rule {
-            Rule::Keep => Some(name.to_owned()),
-            Rule::Replace(replacement) => replacement.apply(name),
-        };
-        self.0.iter().find_map(apply).ok_or_else(|| {
-            TlsError(format!("no rule of ssl.principal.mapping.rules applies to {}", names::shown(name)))
-        })
+        for rule in &self.0 {
+            // If a rule cannot be decided, a later one must not name the user in its place.
+            let undecided = |error| TlsError(format!("in ssl.principal.mapping.rules, {error}"));
+            if let Some(user) = rule.apply(name).map_err(undecided)? {
+                return Ok(user);
+            }
+        }
+        Err(TlsError(format!("no rule of ssl.principal.mapping.rules applies to {}", names::shown(name))))
+    }
+}
+
+impl Rule {
+    fn apply(&self, name: &str) -> Result<Option<String>, TooMuchWork> {
+        let Rule::Replace { pattern, replacement, case } = self else { return Ok(Some(name.to_owned())) };
+        if !pattern.matches(name)? {
+            return Ok(None);
+        }
+        let user = pattern.replace_all(name, replacement)?;
+        Ok(Some(case.map(|case| case(&user)).unwrap_or(user)))
     }
 }
 
 const MALFORMED: &str = "is neither DEFAULT nor RULE:pattern/replacement/ with an optional L or U";
 
 /// The rule at the start of `text`, and what follows it.
-fn next_rule(text: &str) -> Result<(Rule, &str), &'static str> {
+fn next_rule(text: &str) -> Result<(Rule, &str), String> {
     if let Some(rest) = text.strip_prefix("DEFAULT") {
         return Ok((Rule::Keep, rest));
     }
@@ -73,13 +76,11 @@ fn next_rule(text: &str) -> Result<(Rule, &str), &'static str> {
         Some(("U", rest)) => (Some(str::to_uppercase), rest),
         _ => (None, rest),
     };
-    let compile = |pattern: &str| {
-        Regex::new(pattern)
-            .map_err(|_| "has an invalid pattern; look-around, back references and \\Q are not supported")
-    };
-    let (whole, pattern) = (compile(&format!("^(?:{pattern})$"))?, compile(pattern)?);
-    let parts = parts(replacement, &pattern).ok_or("has a `$` in its replacement that names no group")?;
-    Ok((Rule::Replace(Replacement { pattern, whole, parts, case }), rest))
+    let pattern = Pattern::new(pattern).map_err(|error| format!("has an invalid pattern: {error}"))?;
+    let replacement = pattern
+        .lenient_replacement(replacement)
+        .map_err(|error| format!("has an invalid replacement: {error}"))?;
+    Ok((Rule::Replace { pattern, replacement, case }, rest))
 }
 
 /// Splits at the first slash without a backslash before it.
@@ -90,70 +91,6 @@ fn until_slash(text: &str) -> Option<(&str, &str)> {
             (index, '/') => return Some((&text[..index], &text[index + 1..])),
             (_, '\\') => drop(chars.next()),
             _ => {}
-        }
-    }
-}
-
-/// Parses a replacement of Java's `Matcher`. As in Kafka, `$4` is plain text if the pattern has fewer groups.
-fn parts(replacement: &str, pattern: &Regex) -> Option<Vec<Part>> {
-    let groups = pattern.captures_len();
-    let digit = |c: &char| c.to_digit(10).map(|digit| digit as usize);
-    let (mut chars, mut parts) = (replacement.chars().peekable(), Vec::new());
-    while let Some(c) = chars.next() {
-        parts.push(match c {
-            '\\' => Part::Char(chars.next()?),
-            '$' if chars.next_if_eq(&'{').is_some() => {
-                let name: String = chars.by_ref().take_while(|c| *c != '}').collect();
-                Part::Group(pattern.capture_names().position(|known| known == Some(&name))?)
-            }
-            '$' if digit(chars.peek()?)? < groups => {
-                let mut group = digit(&chars.next()?)?;
-                while let Some(longer) = chars
-                    .peek()
-                    .and_then(digit)
-                    .map(|digit| group * 10 + digit)
-                    .filter(|longer| *longer < groups)
-                {
-                    group = longer;
-                    chars.next();
-                }
-                Part::Group(group)
-            }
-            c => Part::Char(c),
-        });
-    }
-    Some(parts)
-}
-
-impl Replacement {
-    /// Replaces every match, like Java's `replaceAll`, which also finds an empty match right after another one.
-    fn apply(&self, name: &str) -> Option<String> {
-        if !self.whole.is_match(name) {
-            return None;
-        }
-        let (mut result, mut copied, mut from) = (String::new(), 0, Some(0));
-        while let Some(captures) = from.and_then(|from| self.pattern.captures_at(name, from)) {
-            let found = captures.get(0)?;
-            result.push_str(&name[copied..found.start()]);
-            self.expand(&captures, &mut result);
-            copied = found.end();
-            from = match found.is_empty() {
-                true => name[copied..].chars().next().map(|next| copied + next.len_utf8()),
-                false => Some(copied),
-            };
-        }
-        result.push_str(&name[copied..]);
-        Some(self.case.map(|case| case(&result)).unwrap_or(result))
-    }
-
-    fn expand(&self, captures: &Captures<'_>, result: &mut String) {
-        for part in &self.parts {
-            match part {
-                Part::Char(c) => result.push(*c),
-                Part::Group(group) => {
-                    result.push_str(captures.get(*group).map_or("", |found| found.as_str()))
-                }
-            }
         }
     }
 }
@@ -187,12 +124,28 @@ mod tests {
     #[test]
     fn invalid_rules_and_names_without_a_rule_are_refused() {
         for rules in
-            ["default", "DEFAULTS", "RULE:a/b", "RULE:a/b/LU", "RULE:(/b/", "RULE:(?=a)/b/", "RULE:a/$x/"]
+            ["default", "DEFAULTS", "RULE:a/b", "RULE:a/b/LU", "RULE:(/b/", "RULE:\\X/b/", "RULE:a/$x/"]
         {
             let error = mapped(&format!("DEFAULT,{rules}"), "CN=a").unwrap_err();
             assert!(error.starts_with("rule 2 of ssl.principal.mapping.rules"), "{rules}: {error}");
         }
         assert!(mapped("RULE:CN=b/b/", "CN=a").unwrap_err().ends_with("applies to CN=a"));
+    }
+
+    #[test]
+    fn patterns_have_javas_meaning() {
+        let rules = r"RULE:^CN=(?!admin)(\w++),O=\Qa.b\E$/$1/,DEFAULT";
+        assert_eq!(mapped(rules, "CN=ann,O=a.b").as_deref(), Ok("ann"));
+        for other in ["CN=admin,O=a.b", "CN=ann,O=axb", "CN=änn,O=a.b"] {
+            assert_eq!(mapped(rules, other).as_deref(), Ok(other));
+        }
+    }
+
+    #[test]
+    fn a_rule_that_takes_too_much_work_refuses_the_client() {
+        let error =
+            mapped("RULE:CN=(?=x)(x+x+)+y/guest/,DEFAULT", &format!("CN={}", "x".repeat(60))).unwrap_err();
+        assert!(error.contains("needs too much work"), "{error}");
     }
 
     proptest! {

@@ -1,5 +1,6 @@
 //! DescribeTransactions and ListTransactions.
 
+use milena_text::pattern::expand_quotes;
 use milena_types::{ErrorCode, Timestamp};
 use milena_wire::Str;
 use milena_wire::messages::describe_transactions_response as described;
@@ -78,6 +79,7 @@ fn pattern(pattern: &str) -> Result<Option<Regex>, regex::Error> {
     if pattern.is_empty() {
         return Ok(None);
     }
+    let pattern = &expand_quotes(pattern);
     // no limit covers the case folding of Unicode classes, so case is ignored for ASCII only. RE2 lacks the flags that
     // would get around this
     let of_group = |group| str::chars(group).take_while(|flag| flag.is_ascii_alphabetic() || *flag == '-');
@@ -91,4 +93,16 @@ fn pattern(pattern: &str) -> Result<Option<Regex>, regex::Error> {
     // an invalid pattern must not become valid between the parentheses
     build(pattern)?;
     build(&format!(r"\A(?:{pattern})\z")).map(Some)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::pattern;
+
+    #[test]
+    fn quoted_text_in_a_pattern_is_plain() {
+        let quoted = pattern(r"\Qa.b(?x)\E-\d").unwrap().unwrap();
+        assert!(quoted.is_match(b"a.b(?x)-1"));
+        assert!(!quoted.is_match(b"axb(?x)-1"));
+    }
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use milena_connect_api::{
     Config, Data, Field, Header, Key, KeyType, Origin, Record, Result, Schema, Type, Value,
 };
+use milena_text::pattern::{Pattern, Replacement, TooMuchWork};
 
 use super::shape::{
     FIELDS, Projection, Shape, copy_of, entry, is_key, non_empty_list, position, text, with_fields,
@@ -14,7 +15,7 @@ use super::{Build, Built, Definition, Side, on_record};
 use crate::cache::SchemaCache;
 use crate::catalogue::Invalid;
 use crate::converter::{REPLACE_NULL, guess_type};
-use crate::java::{DatePattern, Pattern, Replacement};
+use crate::java::DatePattern;
 use crate::model::{Logical, or_default, refuse};
 
 const HEADERS: Key = Key::required("headers", KeyType::List, "The names of the headers.");
@@ -187,6 +188,16 @@ fn insert_field(config: &Config, side: Side) -> Built {
     })
 }
 
+/// The regular expression in the setting `key`.
+pub fn compile(key: &'static str, source: &str) -> std::result::Result<Pattern, Invalid> {
+    Pattern::new(source).map_err(|error| Invalid::new(key, format!("Invalid regex: {error}")))
+}
+
+/// A record whose name a pattern cannot decide on is an error of that record.
+pub fn undecided(error: TooMuchWork) -> milena_connect_api::Error {
+    milena_connect_api::Error::Data(error.to_string())
+}
+
 /// Renames the topics that a pattern matches.
 pub struct Router {
     pattern: Pattern,
@@ -200,23 +211,27 @@ impl Router {
         regex: &'static str,
         replacement: &'static str,
     ) -> std::result::Result<Router, Invalid> {
-        let pattern = Pattern::new(&text(config, regex)).map_err(|reason| Invalid::new(regex, reason))?;
+        let pattern = compile(regex, &text(config, regex))?;
         let replacement = pattern
             .replacement(&text(config, replacement))
-            .map_err(|reason| Invalid::new(replacement, reason))?;
+            .map_err(|error| Invalid::new(replacement, format!("Invalid replacement: {error}")))?;
         Ok(Router { pattern, replacement, known: BTreeMap::new() })
     }
 
-    pub fn route(&mut self, topic: &Arc<str>) -> Option<Arc<str>> {
+    /// Java's `replaceFirst` if the pattern matches the whole name. The first match may be shorter than that.
+    pub fn route(&mut self, topic: &Arc<str>) -> Result<Option<Arc<str>>> {
         if let Some(known) = self.known.get(topic) {
-            return known.clone();
+            return Ok(known.clone());
         }
-        let routed = self.pattern.replace(topic, &self.replacement).map(Arc::from);
+        let mut routed = None;
+        if self.pattern.matches(topic).map_err(undecided)? {
+            routed = Some(self.pattern.replace_first(topic, &self.replacement).map_err(undecided)?.into());
+        }
         // longer texts come from fields, and are no valid topics
         if self.known.len() < ROUTES_MAX && topic.len() < 256 {
             self.known.insert(topic.clone(), routed.clone());
         }
-        routed
+        Ok(routed)
     }
 }
 
@@ -232,7 +247,7 @@ pub const REGEX_ROUTER: Definition = Definition(
 fn regex_router(config: &Config) -> Built {
     let mut router = Router::new(config, "regex", "replacement")?;
     on_record(move |record, _| {
-        if let Some(topic) = router.route(&record.topic) {
+        if let Some(topic) = router.route(&record.topic)? {
             record.topic = topic;
         }
         Ok(true)

@@ -164,15 +164,16 @@ impl Transforms {
         origin: Option<&Origin>,
     ) -> std::result::Result<Option<Record>, TransformError> {
         for Stage { alias, class, transform, condition } in &mut self.0 {
-            if condition.as_ref().is_some_and(|(predicate, wanted)| predicate.test(&record) != *wanted) {
+            let failed = |error| TransformError { alias: alias.clone(), class: class.clone(), error };
+            if let Some((predicate, wanted)) = condition
+                && predicate.test(&record).map_err(failed)? != *wanted
+            {
                 continue;
             }
             match transform(&mut record, origin) {
                 Ok(true) => {}
                 Ok(false) => return Ok(None),
-                Err(error) => {
-                    return Err(TransformError { alias: alias.clone(), class: class.clone(), error });
-                }
+                Err(error) => return Err(failed(error)),
             }
         }
         Ok(Some(record))

@@ -1,10 +1,11 @@
 //! The predicates that select the records of a transform.
 
 use milena_connect_api::{Config, Key, KeyType, Record, Value};
+use milena_text::pattern::Pattern;
 
+use super::metadata::{compile, undecided};
 use super::{Checked, named};
 use crate::catalogue::{Class, Invalid, Role, checked};
-use crate::java::Pattern;
 
 #[derive(Clone)]
 pub enum Predicate {
@@ -27,10 +28,7 @@ const DEFINITIONS: &[(&str, &[Key], Build)] = &[
     (
         "org.apache.kafka.connect.transforms.predicates.TopicNameMatches",
         &[Key::required("pattern", KeyType::String, "A regular expression for the whole name of the topic.")],
-        |config| {
-            let pattern = Pattern::new(non_empty(config, "pattern")?);
-            Ok(Predicate::TopicNameMatches(pattern.map_err(|reason| Invalid::new("pattern", reason))?))
-        },
+        |config| compile("pattern", non_empty(config, "pattern")?).map(Predicate::TopicNameMatches),
     ),
 ];
 
@@ -55,11 +53,11 @@ impl Predicate {
         build(&checked(config, prefix, keys)?).map_err(|invalid| vec![invalid.problem(config, prefix)])
     }
 
-    pub fn test(&self, record: &Record) -> bool {
-        match self {
+    pub fn test(&self, record: &Record) -> milena_connect_api::Result<bool> {
+        Ok(match self {
             Predicate::HasHeaderKey(name) => record.headers.iter().any(|header| header.name == *name),
             Predicate::RecordIsTombstone => matches!(record.value.value, Value::Null),
-            Predicate::TopicNameMatches(pattern) => pattern.matches(&record.topic),
-        }
+            Predicate::TopicNameMatches(pattern) => pattern.matches(&record.topic).map_err(undecided)?,
+        })
     }
 }

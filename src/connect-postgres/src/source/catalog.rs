@@ -17,13 +17,14 @@ pub async fn tables(connection: &mut Connection, settings: &Settings) -> Result<
         WHERE relkind IN ('r', 'p') AND relpersistence <> 't'";
     let mut tables = Vec::new();
     for [oid, schema, name] in connection.rows(sql).await? {
-        if settings.selection.has_table(&schema, &name) {
+        if settings.selection.captures(&schema, &name)? {
             tables.push(Relation { oid: number(&oid)?, schema, name, identity: b'n', columns: Vec::new() });
         }
     }
     tables.sort_by_cached_key(|table| {
         let id = format!("{}.{}", table.schema, table.name);
-        (settings.selection.tables.include.iter().position(|pattern| pattern.is_match(&id)), id)
+        // `captures` has decided on every pattern up to the first that matches
+        (settings.selection.tables.include.iter().position(|pattern| pattern.matches(&id) == Ok(true)), id)
     });
     Ok(tables)
 }

@@ -108,14 +108,11 @@ impl Changes {
                 }
             }
             Message::Emitted { prefix, content } if self.current.is_some() => {
-                self.change(lsn, "MESSAGE", |changes| {
-                    changes.output.message(prefix, content);
-                    Ok(())
-                })?
+                self.change(lsn, "MESSAGE", |changes| changes.output.message(prefix, content))?
             }
             Message::Emitted { prefix, content } => {
                 (output.place.lsn, output.place.last_commit) = (lsn, Some(lsn));
-                output.message(prefix, content);
+                output.message(prefix, content)?;
                 self.position.commit = self.position.commit.max(lsn);
             }
             // this is what lets the slot of a quiet table advance
@@ -239,11 +236,12 @@ impl Output {
         self.records.extend(tombstone);
     }
 
-    fn message(&mut self, prefix: &str, content: &[u8]) {
-        if self.settings.selection.messages.accepts(prefix) {
+    fn message(&mut self, prefix: &str, content: &[u8]) -> Result<()> {
+        if self.settings.selection.messages.accepts(prefix)? {
             let transaction = self.count(|| "LOGICAL_DECODING_MESSAGE".to_owned());
             self.records.push(self.events.message(prefix, content, &self.place, transaction));
         }
+        Ok(())
     }
 
     /// The field `transaction` of the next event.

@@ -1,18 +1,17 @@
 //! Patterns that select tables and columns, and the names of topics, schemas and fields. Pure.
 
-use regex::{Regex, RegexBuilder};
+use milena_text::pattern::{self, Pattern, expand_quotes};
 
-/// A regular expression for a whole name, in any case.
-pub fn pattern(text: &str) -> Result<Regex, String> {
-    let built = RegexBuilder::new(&format!("^(?:{})$", text.trim())).case_insensitive(true).build();
-    built.map_err(|error| {
-        let text = error.to_string();
-        format!("not a supported regular expression: {}", text.rsplit("error: ").next().unwrap_or(""))
-    })
+use crate::frame::Failure;
+
+/// A regular expression for a whole name. As in Debezium, the case of ASCII letters does not count.
+pub fn pattern(text: &str) -> Result<Pattern, String> {
+    Pattern::ignoring_case(text.trim())
+        .map_err(|error| format!("not a supported regular expression: {error}"))
 }
 
-/// Regular expressions, separated by the commas that are neither escaped nor in brackets.
-pub fn patterns(list: &str) -> Result<Vec<Regex>, String> {
+/// Regular expressions, separated by the commas that are neither escaped, quoted nor in brackets.
+pub fn patterns(list: &str) -> Result<Vec<Pattern>, String> {
     let (mut depth, mut is_escaped) = (0i64, false);
     let separates = |c: char| {
         let was_escaped = std::mem::take(&mut is_escaped);
@@ -25,23 +24,30 @@ pub fn patterns(list: &str) -> Result<Vec<Regex>, String> {
         }
         c == ',' && depth <= 0
     };
-    list.split(separates).filter(|item| !item.trim().is_empty()).map(pattern).collect()
+    expand_quotes(list).split(separates).filter(|item| !item.trim().is_empty()).map(pattern).collect()
 }
 
-pub fn matches_any(patterns: &[Regex], name: &str) -> bool {
-    patterns.iter().any(|pattern| pattern.is_match(name))
+/// A name that a pattern cannot decide on stops the task: either guess could lose rows or show a masked column.
+pub fn matches_any(patterns: &[Pattern], name: &str) -> Result<bool, Failure> {
+    pattern::matches_any(patterns, name)
+        .map_err(|error| Failure::Unusable(format!("In the settings, {error}")))
+}
+
+pub fn matches(pattern: &Pattern, name: &str) -> Result<bool, Failure> {
+    matches_any(std::slice::from_ref(pattern), name)
 }
 
 /// An include list or an exclude list.
 #[derive(Clone, Debug)]
 pub struct Filter {
-    pub include: Vec<Regex>,
-    pub exclude: Vec<Regex>,
+    pub include: Vec<Pattern>,
+    pub exclude: Vec<Pattern>,
 }
 
 impl Filter {
-    pub fn accepts(&self, name: &str) -> bool {
-        (self.include.is_empty() || matches_any(&self.include, name)) && !matches_any(&self.exclude, name)
+    pub fn accepts(&self, name: &str) -> Result<bool, Failure> {
+        Ok((self.include.is_empty() || matches_any(&self.include, name)?)
+            && !matches_any(&self.exclude, name)?)
     }
 }
 

@@ -47,8 +47,20 @@ pub async fn check_uncaptured(connection: &mut Connection, settings: &Settings, 
     Ok(())
 }
 
+fn captured<'a>(settings: &Settings, tables: impl Iterator<Item = &'a Name>) -> Result<BTreeSet<&'a Name>> {
+    let mut captured = BTreeSet::new();
+    for table @ (schema, name) in tables {
+        if settings.selection.captures(schema, name)? {
+            captured.insert(table);
+        }
+    }
+    Ok(captured)
+}
+
 pub fn judge(settings: &Settings, lineage: &[(Name, Name)], published: &BTreeSet<Name>) -> Result<()> {
-    let is_captured = |(schema, name): &Name| settings.selection.has_table(schema, name);
+    let captured =
+        captured(settings, lineage.iter().flat_map(|(partition, ancestor)| [partition, ancestor]))?;
+    let is_captured = |table: &Name| captured.contains(table);
     // for each table, the names under which its changes come, and whether they are those of its partitions
     let mut senders: BTreeMap<&Name, Vec<(&Name, bool)>> = BTreeMap::new();
     for (partition, ancestor) in lineage {

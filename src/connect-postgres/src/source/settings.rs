@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use milena_connect_api::{Config, Problem};
-use regex::Regex;
+use milena_text::pattern::Pattern;
 
 use super::names::{self, Adjustment, Filter};
 use super::types::{Binary, Decimals, Modes, Unit};
@@ -62,7 +62,7 @@ pub struct Slot {
 /// The replica identity that some tables shall have.
 #[derive(Clone)]
 pub struct Identity {
-    pub tables: Regex,
+    pub tables: Pattern,
     /// As in `pg_class.relreplident`.
     pub letter: &'static str,
     /// Empty unless the letter is `i`.
@@ -78,7 +78,7 @@ pub struct Snapshot {
     pub after_loss: bool,
     pub then_streams: bool,
     pub locks_all: bool,
-    pub tables: Vec<Regex>,
+    pub tables: Vec<Pattern>,
     /// By `schema.table`.
     pub queries: BTreeMap<String, String>,
 }
@@ -90,8 +90,8 @@ pub struct Selection {
     pub columns: Filter,
     pub messages: Filter,
     /// Patterns of columns, in the order of the key.
-    pub keys: Vec<Regex>,
-    pub masks: Vec<(Vec<Regex>, Mask)>,
+    pub keys: Vec<Pattern>,
+    pub masks: Vec<(Vec<Pattern>, Mask)>,
 }
 
 #[derive(Clone)]
@@ -105,9 +105,26 @@ pub struct Naming {
 }
 
 impl Selection {
+    /// The first mask for the column with this full name.
+    pub fn mask_of(&self, column: &str) -> crate::frame::Result<Option<Mask>> {
+        for (patterns, mask) in &self.masks {
+            if names::matches_any(patterns, column)? {
+                return Ok(Some(*mask));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Like `captures`, for a first look: true if the patterns cannot decide.
     pub fn has_table(&self, schema: &str, name: &str) -> bool {
+        self.captures(schema, name).unwrap_or(true)
+    }
+
+    pub fn captures(&self, schema: &str, name: &str) -> crate::frame::Result<bool> {
         let is_builtin = ["pg_catalog", "information_schema"].contains(&schema) || name == "spatial_ref_sys";
-        !is_builtin && self.schemas.accepts(schema) && self.tables.accepts(&format!("{schema}.{name}"))
+        Ok(!is_builtin
+            && self.schemas.accepts(schema)?
+            && self.tables.accepts(&format!("{schema}.{name}"))?)
     }
 }
 
@@ -287,7 +304,7 @@ impl Reader {
         Snapshot { at_first, always, after_loss, then_streams, locks_all, tables, queries }
     }
 
-    fn patterns(&mut self, key: &str) -> Vec<Regex> {
+    fn patterns(&mut self, key: &str) -> Vec<Pattern> {
         names::patterns(&self.text(key)).map_err(|reason| self.refuse(key, reason)).unwrap_or_default()
     }
 
@@ -329,7 +346,7 @@ impl Reader {
         }
     }
 
-    fn masks(&mut self, prefix: &str, mask: fn(usize) -> Mask) -> Vec<(Vec<Regex>, Mask)> {
+    fn masks(&mut self, prefix: &str, mask: fn(usize) -> Mask) -> Vec<(Vec<Pattern>, Mask)> {
         let mut masks = Vec::new();
         for rest in self.config.under(prefix).0.into_keys() {
             let key = format!("{prefix}{rest}");

@@ -132,9 +132,14 @@ pub async fn publish(connection: &mut Connection, settings: &Settings) -> Result
 pub async fn set_identities(connection: &mut Connection, settings: &Settings) -> Result<()> {
     for table in catalog::tables(connection, settings).await? {
         let id = format!("{}.{}", table.schema, table.name);
-        let mut matching = settings.slot.identities.iter().filter(|identity| identity.tables.is_match(&id));
-        let Some(identity) = matching.next() else { continue };
-        if matching.next().is_some() {
+        let mut matching = Vec::new();
+        for identity in &settings.slot.identities {
+            if super::names::matches(&identity.tables, &id)? {
+                matching.push(identity);
+            }
+        }
+        let Some(identity) = matching.first() else { continue };
+        if matching.len() > 1 {
             return Err(Error::Fatal(format!(
                 "Two items of replica.identity.autoset.values match the table {id}"
             )));

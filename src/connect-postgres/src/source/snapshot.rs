@@ -71,10 +71,13 @@ impl Snapshot {
         );
         let [xid] = connection.row(&sql).await?;
         place.xid = xid.parse().ok();
-        let (mut tables, only) = (catalog::tables(connection, settings).await?, &settings.snapshot.tables);
-        tables.retain(|table| {
-            only.is_empty() || matches_any(only, &format!("{}.{}", table.schema, table.name))
-        });
+        let only = &settings.snapshot.tables;
+        let mut tables = Vec::new();
+        for table in catalog::tables(connection, settings).await? {
+            if only.is_empty() || matches_any(only, &format!("{}.{}", table.schema, table.name))? {
+                tables.push(table);
+            }
+        }
         for table in tables.iter().filter(|_| settings.snapshot.locks_all) {
             connection
                 .query(&format!("SELECT FROM {} LIMIT 0", qualified(&table.schema, &table.name)))

@@ -150,7 +150,7 @@ impl Stream {
         self.received = self.received.max(lsn);
         match message {
             Message::Relation(relation)
-                if self.settings.selection.has_table(&relation.schema, &relation.name) =>
+                if self.settings.selection.captures(&relation.schema, &relation.name)? =>
             {
                 let oid = relation.oid;
                 let definition = catalog::definition(catalog, relation, &self.settings.modes).await?;

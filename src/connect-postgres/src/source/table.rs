@@ -5,7 +5,7 @@ use std::sync::Arc;
 use milena_connect_api::{Data, Error, Field, Header, Result, Schema, Type, Value};
 
 use super::events;
-use super::names::{self, matches_any};
+use super::names;
 use super::pgoutput::{Cell, Tuple};
 use super::settings::{Mask, Settings};
 use super::types::Kind;
@@ -79,20 +79,25 @@ impl Table {
             definition.columns.iter().map(|column| format!("{id}.{}", column.name)).collect();
         let mut key = Vec::new();
         for pattern in &selection.keys {
-            let matching: Vec<usize> = (0..ids.len())
-                .filter(|index| pattern.is_match(&ids[*index]) && !key.contains(index))
-                .collect();
-            key.extend(matching);
+            for (index, id) in ids.iter().enumerate() {
+                if names::matches(pattern, id)? && !key.contains(&index) {
+                    key.push(index);
+                }
+            }
         }
         let key = if key.is_empty() { &definition.key } else { &key };
         let (key, key_fields): (Vec<_>, Vec<_>) =
             key.iter().filter_map(|&index| reading(&definition, index, None, settings)).unzip();
-        let mask = |id: &str| {
-            selection.masks.iter().find(|(patterns, _)| matches_any(patterns, id)).map(|(_, mask)| *mask)
-        };
-        let included = ids.iter().enumerate().filter(|(_, id)| selection.columns.accepts(id));
-        let (value, fields): (Vec<_>, Vec<_>) =
-            included.filter_map(|(index, id)| reading(&definition, index, mask(id), settings)).unzip();
+        let mut included = Vec::new();
+        for (index, id) in ids.iter().enumerate() {
+            if selection.columns.accepts(id)? {
+                included.push((index, selection.mask_of(id)?));
+            }
+        }
+        let (value, fields): (Vec<_>, Vec<_>) = included
+            .into_iter()
+            .filter_map(|(index, mask)| reading(&definition, index, mask, settings))
+            .unzip();
         let mut sorted: Vec<&str> = fields.iter().map(|field| field.name.as_str()).collect();
         sorted.sort_unstable();
         if let Some(pair) = sorted.windows(2).find(|pair| pair[0] == pair[1]) {

@@ -344,9 +344,18 @@ fn what_is_not_supported_is_refused_by_its_key() {
 fn patterns_match_whole_names_and_names_are_adjusted() {
     let selection = &settings(r"table.include.list=public\.a{1,2},.*\.B").selection;
     assert_eq!(
-        ["aa", "aaa", "b", "ab"].map(|name| selection.has_table("public", name)),
+        ["aa", "aaa", "b", "ab"].map(|name| selection.captures("public", name).ok().unwrap()),
         [true, false, true, false]
     );
+
+    let list = r"table.include.list=public\.(?!tmp_)\w+,\Qpublic.a,(b\E,.*(?=x)(x+x+)+y";
+    let selection = &settings(list).selection;
+    let endless = format!("-{}", "x".repeat(60));
+    assert_eq!(
+        ["Orders", "tmp_orders", "a,(b", &endless].map(|name| selection.captures("public", name).ok()),
+        [Some(true), Some(false), Some(true), None]
+    );
+
     assert_eq!(names::topic("p.other one.Odd-\"Name"), "p.other_one.Odd-_Name");
     assert_eq!(Adjustment::Underscores.apply("1st.a-b", false), "_1st_a_b");
     assert_eq!(Adjustment::Unicode.apply("a_b.c d", true), "a_u005fb.c_u0020d");

@@ -17,6 +17,7 @@ use super::{Task, sink_group};
 use crate::failure::{Failure, unavailable};
 use crate::security::Role;
 use crate::topic_creation::whole_match;
+use crate::topic_pattern::Undecided;
 
 /// A sink is flushed when no record has come for this long.
 const IDLE: Duration = Duration::from_millis(50);
@@ -34,16 +35,23 @@ struct Running<'t> {
 }
 
 pub(super) async fn run(task: &Task, config: &Config, open: fn(Context) -> Opening<dyn Sink>) -> Result<()> {
-    let Some(opened) = task.stop.unless(Running::open(task, config, open)).await else { return Ok(()) };
+    let undecided = Arc::new(Undecided::default());
+    let opening = Running::open(task, config, open, &undecided);
+    let Some(opened) = task.stop.unless(opening).await else { return Ok(()) };
     let mut running = opened?;
     task.started("at least once");
-    running.work().await?;
+    running.work(&undecided).await?;
     running.commit().await?;
     running.consumer.close().await.map_err(Failure::into_error)
 }
 
 impl<'t> Running<'t> {
-    async fn open(task: &'t Task, config: &Config, open: fn(Context) -> Opening<dyn Sink>) -> Result<Self> {
+    async fn open(
+        task: &'t Task,
+        config: &Config,
+        open: fn(Context) -> Opening<dyn Sink>,
+        undecided: &Arc<Undecided>,
+    ) -> Result<Self> {
         let (codec, settings) = (Codec::new(task, config)?, task.client_settings(config, false));
         let dead_letters = DeadLetters::open(task, config, &settings).await?;
         let sink = open(task.context(config, Vec::new())).await?;
@@ -53,7 +61,7 @@ impl<'t> Running<'t> {
         let subscribed = match config.get("topics.regex").filter(|pattern| !pattern.is_empty()) {
             Some(pattern) => {
                 let regex = whole_match("topics.regex", pattern)?;
-                consumer.subscribe_matching(move |topic| regex.is_match(topic.as_str()))
+                consumer.subscribe_matching(undecided.test(regex))
             }
             None => consumer.subscribe(config.list("topics")),
         };
@@ -62,13 +70,14 @@ impl<'t> Running<'t> {
     }
 
     /// Runs until the request to stop.
-    async fn work(&mut self) -> Result<()> {
+    async fn work(&mut self, undecided: &Undecided) -> Result<()> {
         let (task, runtime) = (self.task, self.task.runtime());
         loop {
             let has_uncommitted = self.uncommitted_since.is_some();
             let idle = async { if has_uncommitted { runtime.sleep(IDLE).await } else { pending().await } };
             let event = select! {
                 () = task.stop.requested() => return Ok(()),
+                error = undecided.failure() => return Err(error),
                 event = self.consumer.next_event() => Some(event),
                 () = idle => None,
             };

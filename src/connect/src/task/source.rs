@@ -211,7 +211,10 @@ impl Reader<'_> {
             match client.describe_topics(std::slice::from_ref(&topic)).await {
                 Ok(_) => {}
                 Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {
-                    ensure_topic(client, creation.topic(name)).await?;
+                    let new = creation
+                        .topic(name)
+                        .map_err(|error| Error::Fatal(format!("In topic.creation, {error}")))?;
+                    ensure_topic(client, new).await?;
                 }
                 Err(error) => return Err(error.into_error()),
             }

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use milena_text::pattern::expand_quotes;
 use milena_types::Instant;
 use milena_wire::Str;
 use regex::bytes::{Regex, RegexBuilder};
@@ -53,7 +54,7 @@ pub(super) fn compile(pattern: &str) -> Result<Compiled, String> {
     if pattern.len() > PATTERN_BYTES_MAX {
         return Err(format!("it is longer than {PATTERN_BYTES_MAX} bytes"));
     }
-    let pattern = translated(pattern);
+    let pattern = translated(&expand_quotes(pattern));
     // RE2 has neither flag. With them, Unicode classes could be case-folded, which no limit covers
     let flags = |group| str::chars(group).take_while(|flag| flag.is_ascii_alphabetic() || *flag == '-');
     if pattern.split("(?").skip(1).flat_map(flags).any(|flag| matches!(flag, 'u' | 'x')) {
@@ -73,7 +74,7 @@ pub(super) fn compile(pattern: &str) -> Result<Compiled, String> {
     Err(format!("it needs more than {} bytes when it is compiled", SIZES[SIZES.len() - 1]))
 }
 
-/// Rewrites what RE2 has and `regex` lacks without Unicode: `\Q…\E`, `\pL`, and the hyphen in `[\w-.]`.
+/// Rewrites what RE2 has and `regex` lacks without Unicode: `\pL`, and the hyphen in `[\w-.]`.
 fn translated(mut rest: &str) -> String {
     let mut result = String::new();
     while let Some((before, after)) = rest.split_once('\\')
@@ -82,11 +83,6 @@ fn translated(mut rest: &str) -> String {
         result += before;
         rest = &after[letter.len_utf8()..];
         match (letter, CLASSES.iter().find(|(name, _)| rest.starts_with(name))) {
-            ('Q', _) => {
-                let (quoted, after) = rest.split_once(r"\E").unwrap_or((rest, ""));
-                result += &regex::escape(quoted);
-                rest = after;
-            }
             ('p' | 'P', Some((name, class))) => {
                 result.extend([if letter == 'p' { "[" } else { "[^" }, class, "]"]);
                 rest = &rest[name.len()..];

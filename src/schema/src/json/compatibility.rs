@@ -4,9 +4,9 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
 
-use regex::Regex;
+use milena_text::pattern::Pattern as Regex;
 
-use super::{JsonSchema, Node, NodeId, Pattern, Shape, is_multiple};
+use super::{JsonSchema, Node, NodeId, PATTERN_STEPS_PER_STEP, Pattern, Shape, is_multiple};
 use crate::Policy;
 use crate::comparison::{Comparison, Remedies, Rules};
 use crate::error::excerpt;
@@ -83,10 +83,19 @@ impl Judge<'_> {
     pub fn matches(&mut self, pattern: &Pattern, name: &str) -> bool {
         let mut patterns = self.rules.patterns.borrow_mut();
         if !patterns.contains_key(&pattern.source) && self.out.spend(STEPS_PER_PATTERN) {
-            patterns.insert(pattern.source.clone(), pattern.compile());
+            patterns.insert(pattern.source.clone(), Regex::new(&pattern.source).ok());
         }
-        self.out.spend(1 + name.len())
-            && matches!(patterns.get(&pattern.source), Some(Some(regex)) if regex.is_match(name))
+        let Some(Some(regex)) = patterns.get(&pattern.source) else { return false };
+        if !self.out.spend(1 + name.len()) {
+            return false;
+        }
+
+        let mut matcher = regex.matcher(name);
+        match matcher.find() {
+            Ok(found) => self.out.spend(matcher.steps() / PATTERN_STEPS_PER_STEP) && found.is_some(),
+            // The comparison has no verdict then, as with any other that is too long.
+            Err(_) => self.out.spend(usize::MAX),
+        }
     }
 
     fn nodes(&mut self, reader_id: NodeId, writer_id: NodeId) {

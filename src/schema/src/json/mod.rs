@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
 pub(crate) use compatibility::JsonRules;
-use regex::{Regex, RegexBuilder};
+use milena_text::pattern::{Pattern as Regex, PatternError};
 
 /// An index into [`JsonSchema::nodes`]. The root is 0.
 type NodeId = usize;
@@ -123,20 +123,13 @@ const BOUNDS: &[Bound] = bounds! {
     "array": "maxContains" "MAX_CONTAINS", "minContains" "MIN_CONTAINS";
 };
 
+/// This many steps of a match count as one step of a validation or comparison.
+const PATTERN_STEPS_PER_STEP: usize = 64;
+
 struct Pattern {
     source: String,
     /// Filled only when records are validated, so a registry holds no automata.
-    compiled: OnceLock<Option<Regex>>,
-}
-
-impl Pattern {
-    /// `None` if the pattern is too large or needs backtracking.
-    fn compile(&self) -> Option<Regex> {
-        // `\d` and `\w` are ASCII in JSON Schema.
-        let parts =
-            self.source.split(r"\\").map(|part| part.replace(r"\d", "[0-9]").replace(r"\w", "[0-9A-Za-z_]"));
-        RegexBuilder::new(&parts.collect::<Vec<_>>().join(r"\\")).size_limit(1 << 19).build().ok()
-    }
+    compiled: OnceLock<std::result::Result<Regex, PatternError>>,
 }
 
 impl Combinator {

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use super::{Combinator, Items, JsonSchema, Node, NodeId, Pattern, Properties, Rest, Shape, is_multiple};
+use super::{
+    Combinator, Items, JsonSchema, Node, NodeId, PATTERN_STEPS_PER_STEP, Pattern, Properties, Regex, Rest,
+    Shape, is_multiple,
+};
 use crate::MAX_DEPTH;
 use crate::document::{Json, Object};
 use crate::error::{Error, Result, excerpt, refuse};
@@ -12,23 +15,22 @@ struct Validator<'a> {
     depth: usize,
     /// Nested alternatives multiply the work. At 0, the check has failed whatever `not` makes of it.
     steps_left: usize,
+    /// Why a pattern could not be applied. Then the check has failed too.
+    undecided: Option<String>,
 }
 
 impl JsonSchema {
     pub fn check(&self, text: &str) -> Result<()> {
         let steps = 1_000_000 + 100 * text.len();
-        let mut validator = Validator { schema: self, depth: 0, steps_left: steps };
+        let mut validator = Validator { schema: self, depth: 0, steps_left: steps, undecided: None };
         let verdict = validator.check(0, &Json::parse(text)?);
+        if let Some(reason) = validator.undecided {
+            refuse!("the value cannot be checked: {reason}");
+        }
         if validator.steps_left == 0 {
             refuse!("checking the value exceeds the limit of {MAX_DEPTH} levels or {steps} steps");
         }
         verdict.map_err(|error| error.within("#"))
-    }
-}
-
-impl Pattern {
-    fn matches(&self, text: &str) -> Option<bool> {
-        self.compiled.get_or_init(|| self.compile()).as_ref().map(|regex| regex.is_match(text))
     }
 }
 
@@ -75,7 +77,9 @@ impl Validator<'_> {
                 branch.map_or(Ok(()), |branch| self.check(branch, value))
             }
             (Shape::String(pattern), Json::String(text)) => {
-                ensure(pattern.as_ref().and_then(|pattern| pattern.matches(text)) != Some(false), "pattern")?;
+                if let Some(pattern) = pattern {
+                    ensure(self.finds(pattern, text)?, "pattern")?;
+                }
                 bounds(node, text.chars().count() as f64)
             }
             (Shape::Number { integer, multiple_of }, Json::Number(digits)) => {
@@ -92,6 +96,24 @@ impl Validator<'_> {
             (shape, _) if node.typed => refuse!("the schema expects {}", shape.describe()),
             _ => Ok(()),
         }
+    }
+
+    /// Whether `pattern` matches a part of `text`. As in Confluent's validator, it has Java's meaning.
+    fn finds(&mut self, pattern: &Pattern, text: &str) -> Result<bool> {
+        let outcome = match pattern.compiled.get_or_init(|| Regex::new(&pattern.source)) {
+            Ok(regex) => {
+                let mut matcher = regex.matcher(text);
+                let found = matcher.find();
+                self.steps_left = self.steps_left.saturating_sub(matcher.steps() / PATTERN_STEPS_PER_STEP);
+                found.map(|found| found.is_some()).map_err(|error| error.to_string())
+            }
+            Err(error) => Err(format!("in the pattern `{}`, {error}", excerpt(&pattern.source))),
+        };
+        outcome.map_err(|reason| {
+            self.undecided = Some(reason);
+            self.steps_left = 0;
+            Error::new("the check was stopped")
+        })
     }
 
     fn object(&mut self, properties: &Properties, object: &Object, whole: &Json) -> Result<()> {
@@ -111,9 +133,8 @@ impl Validator<'_> {
         properties.names.map_or(Ok(()), |id| self.check(id, &name.into()))?;
         let mut declared = properties.named.get(name).map(|id| self.check(*id, value)).transpose()?.is_some();
         for (pattern, id) in &properties.patterns {
-            let matches = pattern.matches(name);
-            declared |= matches != Some(false);
-            if matches == Some(true) {
+            if self.finds(pattern, name)? {
+                declared = true;
                 self.check(*id, value)?;
             }
         }

@@ -68,6 +68,14 @@ fn values_are_checked_against_each_keyword() {
     for (schema, valid, invalid) in [
         ("INT", "2.0", "2.5"),
         (r#"{"type":["string","null"],"maxLength":1}"#, r#""é""#, r#""ab""#),
+        (r#"{"pattern":"^(?!tmp)\\w+\\Q(\\E$"}"#, r#""a(""#, r#""tmp(""#),
+        (r#"{"pattern":"^\\p{L}{1,255}$"}"#, r#""é""#, r#""1""#),
+        (r#"{"not":{"type":"string","pattern":"\\X"}}"#, "1", r#""a""#),
+        (
+            r#"{"not":{"pattern":"(?=x)(x+x+)+y"}}"#,
+            r#""xx""#,
+            r#""xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx""#,
+        ),
         (r#"{"pattern":"^[\\d-]+$"}"#, r#""1-2""#, r#""٣""#),
         (r#"{"exclusiveMinimum":1}"#, r#""text""#, "1"),
         (r#"{"maximum":3,"exclusiveMaximum":true}"#, "2", "3"),

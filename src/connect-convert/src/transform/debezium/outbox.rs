@@ -164,7 +164,7 @@ impl Outbox {
         }
         record.value = self.value(row, &route, beside)?;
         let route = Arc::from(route);
-        record.topic = self.router.route(&route).unwrap_or(route);
+        record.topic = self.router.route(&route)?.unwrap_or(route);
         Ok(true)
     }
 

@@ -79,7 +79,7 @@ fn build(config: &Config) -> Built {
     let mode = text(config, "schema.name.adjustment.mode").to_ascii_lowercase();
     let (mut keys, mut envelopes) = (Renamed::default(), Renamed::default());
     on_record(move |record, _| {
-        let Some(topic) = topics.route(&record.topic).filter(|topic| !topic.is_empty()) else {
+        let Some(topic) = topics.route(&record.topic)?.filter(|topic| !topic.is_empty()) else {
             return Ok(true);
         };
         let renamed = |schema: &Schema, fields, suffix| -> Result<Schema> {
@@ -96,7 +96,7 @@ fn build(config: &Config) -> Built {
                 renamed(schema, [schema.fields(), key_field.as_slice()].concat(), "Key")
             })?;
             if key_field.is_some() {
-                let table = tables.as_mut().and_then(|tables| tables.route(&record.topic));
+                let table = tables.as_mut().map(|tables| tables.route(&record.topic)).transpose()?.flatten();
                 values.push(Value::String(table.as_ref().unwrap_or(&record.topic).to_string()));
             }
         }
