@@ -4,6 +4,10 @@
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
 
 mod support;
+#[path = "sql/text_files.rs"]
+mod text_files;
+#[path = "sql/time_limits.rs"]
+mod time_limits;
 
 use std::io::Write;
 use std::process::Stdio;

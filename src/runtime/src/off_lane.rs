@@ -2,9 +2,10 @@
 //! large batch must not delay other connections or use up all blocking threads.
 
 use std::sync::Arc;
+use std::task::{Context, Poll, Wake, Waker};
 
 use crate::Runtime;
-use crate::sync::{OwnedSemaphorePermit, Semaphore};
+use crate::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
 /// The number of concurrent jobs: one per core, because they only compute. There are at least two, so that a
 /// short job is not delayed by a long one. The maximum is a quarter of the host's blocking threads, so that
@@ -28,7 +29,11 @@ pub struct Slot {
 impl OffLane {
     /// Creates slots according to the number of cores.
     pub fn new(runtime: &Runtime) -> OffLane {
-        let slots = at_once(runtime.tasks.parallelism());
+        OffLane::with_slots(runtime, at_once(runtime.tasks.parallelism()))
+    }
+
+    /// For jobs that may be long. With more slots than cores, the system shares the cores among them.
+    pub fn with_slots(runtime: &Runtime, slots: usize) -> OffLane {
         OffLane { runtime: runtime.clone(), slots: Arc::new(Semaphore::new(slots)) }
     }
 
@@ -42,6 +47,35 @@ impl OffLane {
     /// started, it runs to completion.
     pub async fn run<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> T {
         self.slot().await.run(job).await
+    }
+
+    /// Runs a future that may compute for long between two waits. Each such stretch is a job; while the future
+    /// waits, it has no slot. If this is dropped, `future` is dropped at its next wait.
+    pub async fn drive<T: Send + 'static>(&self, future: impl Future<Output = T> + Send + 'static) -> T {
+        let mut future = Box::pin(future);
+        let woken = Arc::new(Woken(Notify::new()));
+
+        loop {
+            let waker = Waker::from(woken.clone());
+            let stretch = move || {
+                let poll = future.as_mut().poll(&mut Context::from_waker(&waker));
+                (future, poll)
+            };
+            match self.run(stretch).await {
+                (_, Poll::Ready(output)) => return output,
+                (unfinished, Poll::Pending) => future = unfinished,
+            }
+            woken.0.notified().await;
+        }
+    }
+}
+
+/// Keeps a wake-up that comes while the future still runs.
+struct Woken(Notify);
+
+impl Wake for Woken {
+    fn wake(self: Arc<Self>) {
+        self.0.notify_one();
     }
 }
 

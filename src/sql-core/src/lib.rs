@@ -26,10 +26,11 @@ mod value;
 
 pub use aggregate::Aggregate;
 pub use bind::{
-    BoundExpr, Column, ColumnNames, Scope, TableFunction, aggregate_calls, common_type, constant, table_calls,
+    BoundExpr, Column, ColumnNames, Scope, TableFunction, aggregate_calls, check_function_names, common_type,
+    constant, table_calls,
 };
 pub use error::{EvalError, Position, SqlError, closest};
-pub use eval::{Env, cast};
+pub use eval::{Env, Stop, cast};
 pub use function::{FunctionInfo, FunctionKind, function, functions};
 pub use parser::{
     Context, MAX_DEPTH, MAX_SCRIPT_BYTES, MAX_TOKENS, Parsed, is_complete, parse, parse_duration,

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use milena_access::{Caller, Need, Operation, SubjectUse};
 use milena_client::registry::{Registry, RegistryError, SchemaSource, Version};
 use milena_client::{Client, NewTopic, TopicInfo, TopicName};
-use milena_runtime::BoxFuture;
+use milena_runtime::{BoxFuture, OffLane};
 use milena_schema::{Schema, SchemaId};
-use milena_sql_core::Env;
+use milena_sql_core::{Env, Stop};
 use milena_types::ErrorCode;
 
 use crate::catalogue::define::topic_name;
@@ -49,17 +49,27 @@ pub async fn learn_schema(services: &dyn Services, id: SchemaId, known: &mut Kno
 }
 
 /// The brokers and the registry. The clients have the server's login.
+#[derive(Clone)]
 pub struct Cluster {
     pub client: Client,
     pub registry: Option<Registry>,
     /// As [`Services`], it does only what this user may.
     pub caller: Caller,
+    /// Where queries compute, so that they do not hold up other tasks.
+    pub off_lane: OffLane,
+    /// Ends the expressions of one query.
+    pub stop: Option<Stop>,
 }
 
 impl Cluster {
     /// The same cluster for the statements of `caller`.
     pub fn for_caller(&self, caller: Caller) -> Arc<Cluster> {
-        Arc::new(Cluster { client: self.client.clone(), registry: self.registry.clone(), caller })
+        Arc::new(Cluster { caller, ..self.clone() })
+    }
+
+    /// The same cluster for a query that `stop` ends.
+    pub fn stopped_by(&self, stop: Stop) -> Arc<Cluster> {
+        Arc::new(Cluster { stop: Some(stop), ..self.clone() })
     }
 
     /// The topics that the user may describe.
@@ -106,7 +116,7 @@ impl Cluster {
 impl Services for Cluster {
     fn env(&self) -> Env {
         let runtime = self.client.runtime();
-        Env::new(runtime.clock.wall().get(), runtime.entropy.next_u64())
+        Env::new(runtime.clock.wall().get(), runtime.entropy.next_u64()).stopped_by(self.stop.clone())
     }
 
     fn require(&self, needs: Vec<Need>) -> BoxFuture<'_, Result<()>> {

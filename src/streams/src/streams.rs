@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use milena_client::Client;
-use milena_runtime::{Lane, Shared};
+use milena_runtime::{Lane, OffLane, Shared};
 use milena_streams_core::Topology;
 
 use crate::control::Control;
@@ -30,6 +30,26 @@ impl Streams {
         client: &Client,
         topology: Topology,
         config: StreamsConfig,
+    ) -> Result<Streams, StreamsError> {
+        Streams::start_on(client, topology, config, None).await
+    }
+
+    /// Like [`Streams::start`], for processors that may compute for long. They run as jobs of `off_lane`, so the other
+    /// tasks of the process go on meanwhile.
+    pub async fn start_off_lane(
+        client: &Client,
+        topology: Topology,
+        config: StreamsConfig,
+        off_lane: &OffLane,
+    ) -> Result<Streams, StreamsError> {
+        Streams::start_on(client, topology, config, Some(off_lane.clone())).await
+    }
+
+    async fn start_on(
+        client: &Client,
+        topology: Topology,
+        config: StreamsConfig,
+        off_lane: Option<OffLane>,
     ) -> Result<Streams, StreamsError> {
         config.check()?;
         let (runtime, budget) = (client.runtime(), config.budget());
@@ -68,7 +88,7 @@ impl Streams {
             control,
         });
         let has_ended = runtime.shared(false);
-        runtime.spawn(Lane::Data, "streams", run(instance.clone(), threads, has_ended.clone()));
+        runtime.spawn(Lane::Data, "streams", run(instance.clone(), threads, off_lane, has_ended.clone()));
         Ok(Streams { instance, has_ended })
     }
 
@@ -148,7 +168,7 @@ impl Drop for Streams {
     }
 }
 
-async fn run(instance: Arc<Instance>, threads: usize, has_ended: Shared<bool>) {
+async fn run(instance: Arc<Instance>, threads: usize, off_lane: Option<OffLane>, has_ended: Shared<bool>) {
     let mut jobs = vec![
         instance.job("streams-purge", instance.clone().purge()),
         instance.job("streams-topics", instance.clone().watch_topics()),
@@ -156,8 +176,16 @@ async fn run(instance: Arc<Instance>, threads: usize, has_ended: Shared<bool>) {
     for spec in instance.topology.global_stores() {
         jobs.push(instance.job("streams-global", restore::follow_global(instance.clone(), spec.clone())));
     }
-    let start =
-        |number| instance.runtime.spawn(Lane::Data, "streams-thread", thread::run(instance.clone(), number));
+    let start = |number| {
+        let thread = thread::run(instance.clone(), number);
+        let off_lane = off_lane.clone();
+        instance.runtime.spawn(Lane::Data, "streams-thread", async move {
+            match off_lane {
+                Some(off_lane) => off_lane.drive(thread).await,
+                None => thread.await,
+            }
+        })
+    };
     let threads: Vec<_> = (1..=threads).map(start).collect();
     instance.control.until_stopping().await;
     for thread in threads {

@@ -22,6 +22,19 @@ pub fn table_calls(expr: &Expr) -> Vec<&Expr> {
     calls_of(FunctionKind::Table, expr)
 }
 
+/// Finds a call of a function that does not exist. Without it, nobody can say whether an expression aggregates.
+///
+/// # Errors
+/// The first such call.
+pub fn check_function_names(expr: &Expr) -> Result<()> {
+    let is_unknown =
+        |part: &Expr| matches!(&part.kind, ExprKind::Call { name, .. } if function(name).is_none());
+    match expr.find(&is_unknown).first() {
+        Some(call) => resolve(call, FunctionKind::Aggregate).map(drop),
+        None => Ok(()),
+    }
+}
+
 /// A call whose arguments fit a signature, for a function that has more to resolve.
 pub(crate) struct Call {
     pub arguments: Vec<Typed>,
@@ -64,6 +77,10 @@ impl<T> Prepared<T> {
             Some((text, at)) => compile(text).map(Self::Once).map_err(|error| SqlError::new(at, error.0)),
             None => Ok(Self::EachRow(index, Box::new(compile))),
         }
+    }
+
+    pub fn is_compiled_for_each_row(&self) -> bool {
+        matches!(self, Self::EachRow(..))
     }
 
     pub fn with(&self, args: &Args<'_>, body: impl FnOnce(&T) -> Outcome) -> Outcome {

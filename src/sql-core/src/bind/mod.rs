@@ -12,7 +12,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 pub(crate) use calls::{Call, Prepared};
-pub use calls::{aggregate_calls, table_calls};
+pub use calls::{aggregate_calls, check_function_names, table_calls};
 pub use coerce::common_type;
 use coerce::common_with_literal;
 pub use names::ColumnNames;
@@ -31,6 +31,9 @@ const TIME_COLUMNS: [&str; 3] = ["ROWTIME", "WINDOWSTART", "WINDOWEND"];
 
 /// How many bytes of constants one expression may compute ahead; the rest is computed for each row.
 const MAX_FOLDED_BYTES: usize = 64 << 10;
+
+/// The work that one call may do ahead. Planning has no time limit, so costly calls wait for the rows.
+const MAX_FOLDING_WORK: usize = 256 << 10;
 
 /// A bound part of an expression.
 #[derive(Clone)]
@@ -191,7 +194,8 @@ impl<'a> Binder<'a> {
             is_strict,
         };
         if is_constant && self.folded_bytes < MAX_FOLDED_BYTES {
-            let value = node.eval(&[], &mut Frame::new(&Env::new(0, 0))).map(Cow::into_owned);
+            let env = Env::new(0, 0);
+            let value = node.eval(&[], &mut Frame::limited(&env, MAX_FOLDING_WORK)).map(Cow::into_owned);
             self.folded_bytes += value.as_ref().map_or(MAX_FOLDED_BYTES / 16, Value::size);
             if let (Ok(value), true) = (value, self.folded_bytes < MAX_FOLDED_BYTES) {
                 return Typed::new(Node::Constant(value), ty, at);

@@ -229,7 +229,14 @@ impl Binder<'_> {
     ) -> Result<Typed> {
         let arguments = vec![self.expect(value, &SqlType::String)?, self.expect(pattern, &SqlType::String)?];
         let like = Prepared::new(&arguments, 1, move |pattern| Like::new(pattern, escape))?;
-        let matches = kernel(move |a| like.with(a, |like| Ok(like.matches(a.text(0)).into())));
+        let matches = kernel(move |a| {
+            like.with(a, |compiled| {
+                if like.is_compiled_for_each_row() {
+                    a.work.spend(compiled.steps_to_compile())?;
+                }
+                compiled.matches(a.text(0), a.work).map(Value::from)
+            })
+        });
         Ok(self.apply(matches, arguments, true, SqlType::Boolean, at))
     }
 }

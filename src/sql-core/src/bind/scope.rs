@@ -308,6 +308,7 @@ impl BoundExpr {
 
     #[inline]
     pub(crate) fn borrow<'a>(&'a self, row: &'a [Value], env: &Env) -> Result<Cow<'a, Value>, EvalError> {
+        env.check_stop()?;
         self.node.eval(row, &mut Frame::new(env))
     }
 

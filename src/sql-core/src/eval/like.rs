@@ -1,9 +1,10 @@
 //! The patterns of `LIKE`.
 
-use regex::Regex;
+use milena_text::pattern::{Pattern, quote};
 
+use super::Work;
 use crate::EvalError;
-use crate::function::compile_regex;
+use crate::function::{Search, compile_pattern};
 
 /// The usual shapes need no regular expression.
 pub(crate) enum Like {
@@ -11,7 +12,7 @@ pub(crate) enum Like {
     Prefix(String),
     Suffix(String),
     Contains(String),
-    Other(Regex),
+    Other(Pattern),
 }
 
 impl Like {
@@ -37,21 +38,25 @@ impl Like {
             ("%%", [first, inner]) if first.is_empty() && text.is_empty() => Self::Contains(inner.clone()),
             _ => {
                 let parts = texts.iter().zip(wildcards.chars());
-                let parts = parts
-                    .map(|(text, wildcard)| regex::escape(text) + if wildcard == '%' { ".*" } else { "." });
-                let regex = format!("(?s)^{}{}$", parts.collect::<String>(), regex::escape(&text));
-                Self::Other(compile_regex(&regex, pattern)?)
+                let parts =
+                    parts.map(|(text, wildcard)| quote(text) + if wildcard == '%' { ".*" } else { "." });
+                let regex = format!("(?s){}{}", parts.collect::<String>(), quote(&text));
+                Self::Other(compile_pattern(&regex, pattern)?)
             }
         })
     }
 
-    pub fn matches(&self, value: &str) -> bool {
-        match self {
+    pub fn steps_to_compile(&self) -> usize {
+        if let Self::Other(pattern) = self { pattern.steps_to_compile() } else { 0 }
+    }
+
+    pub fn matches(&self, value: &str, work: &Work<'_>) -> Result<bool, EvalError> {
+        Ok(match self {
             Self::Equal(text) => value == text,
             Self::Prefix(text) => value.starts_with(text),
             Self::Suffix(text) => value.ends_with(text),
             Self::Contains(text) => value.contains(text),
-            Self::Other(regex) => regex.is_match(value),
-        }
+            Self::Other(pattern) => Search::new(pattern, value, work).matches()?,
+        })
     }
 }

@@ -5,6 +5,7 @@ pub(crate) mod cast;
 mod compare;
 pub(crate) mod like;
 mod node;
+mod work;
 
 use std::borrow::Cow;
 use std::cell::Cell;
@@ -13,6 +14,8 @@ use std::sync::Arc;
 
 pub use cast::cast;
 pub(crate) use node::{Frame, Invocation, Node};
+pub use work::Stop;
+pub(crate) use work::Work;
 
 use crate::{EvalError, Value};
 
@@ -24,12 +27,27 @@ pub struct Env {
     /// Orders rows for `EARLIEST_BY_OFFSET` and `LATEST_BY_OFFSET` when their states are merged.
     pub offset: i64,
     random: Cell<u64>,
+    stop: Option<Stop>,
 }
 
 impl Env {
     /// `RANDOM` and `UUID` follow the seed, so each environment needs its own.
     pub fn new(now_ms: i64, seed: u64) -> Self {
-        Self { now_ms, offset: 0, random: Cell::new(mix(seed)) }
+        Self { now_ms, offset: 0, random: Cell::new(mix(seed)), stop: None }
+    }
+
+    /// Lets `stop` end the evaluations.
+    #[must_use]
+    pub fn stopped_by(self, stop: Option<Stop>) -> Self {
+        Self { stop, ..self }
+    }
+
+    #[inline]
+    pub(crate) fn check_stop(&self) -> Result<(), EvalError> {
+        match &self.stop {
+            Some(stop) if stop.is_requested() => Err(EvalError::new("The query was stopped.")),
+            _ => Ok(()),
+        }
     }
 
     pub(crate) fn random(&self) -> u64 {
@@ -58,6 +76,7 @@ pub(crate) fn kernel(body: impl Fn(&Args<'_>) -> Outcome + Send + Sync + 'static
 pub(crate) struct Args<'a> {
     values: &'a [Cow<'a, Value>],
     pub env: &'a Env,
+    pub work: &'a Work<'a>,
 }
 
 impl<'a> Args<'a> {

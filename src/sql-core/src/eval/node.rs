@@ -4,11 +4,11 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::compare::holds;
-use super::{Args, Env, Kernel, Outcome};
+use super::{Args, Env, Kernel, Outcome, Work};
 use crate::ast::Comparison;
 use crate::{EvalError, MAX_VALUE_BYTES, Value};
 
-/// How many bytes one evaluation may make, and read inside lambdas. It bounds time and memory.
+/// The most [`Work`] of one evaluation.
 const MAX_WORK: usize = 16 * MAX_VALUE_BYTES;
 
 #[derive(Clone)]
@@ -56,25 +56,18 @@ pub(crate) enum Invocation {
 pub(crate) struct Frame<'a> {
     env: &'a Env,
     locals: Vec<Value>,
-    work: usize,
+    work: Work<'a>,
 }
 
 impl<'a> Frame<'a> {
     #[inline]
     pub fn new(env: &'a Env) -> Self {
-        Self { env, locals: Vec::new(), work: 0 }
+        Self::limited(env, MAX_WORK)
     }
 
     #[inline]
-    fn spend(&mut self, bytes: usize) -> Result<(), EvalError> {
-        self.work = self.work.saturating_add(bytes);
-        if self.work > MAX_WORK {
-            return Err(EvalError::new(format!(
-                "The expression processes more than {} MiB.",
-                MAX_WORK >> 20
-            )));
-        }
-        Ok(())
+    pub fn limited(env: &'a Env, work_max: usize) -> Self {
+        Self { env, locals: Vec::new(), work: Work::new(env, work_max) }
     }
 
     /// Evaluates `body` with further locals.
@@ -98,7 +91,7 @@ impl Node {
         };
         // Only a lambda repeats nodes.
         if !frame.locals.is_empty() {
-            frame.spend(value.size())?;
+            frame.work.spend(value.size())?;
         }
         Ok(value)
     }
@@ -147,7 +140,8 @@ impl Node {
             }
             Self::OrNull(inner) => match inner.eval(row, frame) {
                 Ok(value) => value.into_owned(),
-                Err(_) => frame.spend(1024).map(|()| Value::Null)?,
+                Err(error) if frame.work.is_used_up() => return Err(error),
+                Err(_) => frame.work.spend(1024).map(|()| Value::Null)?,
             },
             Self::Call { kernel, arguments, is_strict } => call(kernel, arguments, *is_strict, row, frame)?,
             Self::Invoke(invocation, parts) => invoke(*invocation, parts, row, frame)?,
@@ -162,20 +156,24 @@ fn call(
     row: &[Value],
     frame: &mut Frame<'_>,
 ) -> Outcome {
-    let env = frame.env;
-    let apply = |values: &[Cow<'_, Value>]| match is_strict && values.iter().any(|value| value.is_null()) {
-        true => Ok(Value::Null),
-        false => kernel(&Args { values, env }),
+    let apply = |values: &[Cow<'_, Value>], frame: &Frame<'_>| {
+        if is_strict && values.iter().any(|value| value.is_null()) {
+            return Ok(Value::Null);
+        }
+        frame.env.check_stop()?;
+        kernel(&Args { values, env: frame.env, work: &frame.work })
     };
     let result = match arguments {
-        [a] => apply(&[a.eval(row, frame)?]),
-        [a, b] => apply(&[a.eval(row, frame)?, b.eval(row, frame)?]),
-        [a, b, c] => apply(&[a.eval(row, frame)?, b.eval(row, frame)?, c.eval(row, frame)?]),
-        _ => apply(&arguments.iter().map(|each| each.eval(row, frame)).collect::<Result<Vec<_>, _>>()?),
+        [a] => apply(&[a.eval(row, frame)?], frame),
+        [a, b] => apply(&[a.eval(row, frame)?, b.eval(row, frame)?], frame),
+        [a, b, c] => apply(&[a.eval(row, frame)?, b.eval(row, frame)?, c.eval(row, frame)?], frame),
+        _ => {
+            apply(&arguments.iter().map(|each| each.eval(row, frame)).collect::<Result<Vec<_>, _>>()?, frame)
+        }
     }?;
     match result {
         Value::String(_) | Value::Bytes(_) | Value::Array(_) | Value::Map(_) | Value::Struct(_) => {
-            frame.spend(result.checked_size()?).map(|()| result)
+            frame.work.spend(result.checked_size()?).map(|()| result)
         }
         _ => Ok(result),
     }

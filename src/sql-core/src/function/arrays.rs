@@ -79,7 +79,8 @@ fn series(a: &Args<'_>) -> Outcome {
             "The step of GENERATE_SERIES must lead from the first number to the last.",
         ));
     }
-    check_size(usize::try_from(distance / step).unwrap_or(usize::MAX).saturating_mul(size_of::<Value>()))?;
+    let count = usize::try_from(distance / step).unwrap_or(usize::MAX);
+    a.work.check_room(count.saturating_mul(size_of::<Value>()))?;
     let numbers = (0..=distance / step).map(|index| first + index * step);
     let is_int = matches!(a.get(0), Value::Int(_));
     Ok(Value::array(

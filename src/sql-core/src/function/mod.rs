@@ -19,7 +19,6 @@ mod maps;
 mod math;
 mod nulls;
 mod regex;
-mod regex_dialect;
 mod search;
 mod strings;
 mod tables;
@@ -27,7 +26,7 @@ mod times;
 mod urls;
 
 pub(crate) use bytes::decode_base64;
-pub(crate) use regex_dialect::compile_regex;
+pub(crate) use regex::{Search, compile_pattern};
 
 use crate::SqlError;
 use crate::aggregate::Fold;

@@ -1,11 +1,10 @@
 //! Functions with regular expressions.
 
-use regex::{Captures, Regex};
+use milena_text::pattern::{Match, Matcher, Pattern, PatternError, TooMuchWork};
 
-use super::regex_dialect::compile_java_regex;
-use super::strings::bounded_array;
 use crate::bind::{Call, Prepared};
-use crate::eval::{Args, Kernel, Outcome, kernel};
+use crate::error::excerpt;
+use crate::eval::{Args, Kernel, Outcome, Work, kernel};
 use crate::value::check_size;
 use crate::{EvalError, SqlError, Value};
 
@@ -21,104 +20,124 @@ catalogue! { "REGULAR EXPRESSION":
         Prepare(|call| prepare(call, 1, split));
 }
 
-fn prepare(call: &Call, index: usize, body: fn(&Regex, &Args<'_>) -> Outcome) -> Result<Kernel, SqlError> {
-    let regex = Prepared::new(&call.arguments, index, compile_java_regex)?;
-    Ok(kernel(move |a| regex.with(a, |regex| body(regex, a))))
+/// Errors show the pattern as it was `written`.
+pub(crate) fn compile_pattern(source: &str, written: &str) -> Result<Pattern, EvalError> {
+    Pattern::new(source)
+        .map_err(|error| EvalError::new(format!("Invalid pattern {}: {error}.", excerpt(written))))
 }
 
-/// Unlike the crate, Java also finds an empty match directly after another match.
-fn matches<'a>(regex: &Regex, text: &'a str) -> impl Iterator<Item = Captures<'a>> {
-    let mut next = Some(0);
-    std::iter::from_fn(move || {
-        let captures = regex.captures_at(text, next?)?;
-        let (end, is_empty) = (captures.get_match().end(), captures.get_match().is_empty());
-        next = if is_empty {
-            text[end..].chars().next().map(|skipped| end + skipped.len_utf8())
-        } else {
-            Some(end)
-        };
-        Some(captures)
-    })
+/// A search whose steps count as work of the expression.
+pub(crate) struct Search<'a> {
+    matcher: Matcher<'a>,
+    work: &'a Work<'a>,
 }
 
-fn group(regex: &Regex, a: &Args<'_>) -> Option<usize> {
-    usize::try_from(a.int(2)).ok().filter(|group| *group < regex.captures_len())
-}
-
-fn extract(regex: &Regex, a: &Args<'_>) -> Outcome {
-    let found = group(regex, a).and_then(|group| match group {
-        0 => regex.find(a.text(1)),
-        _ => regex.captures(a.text(1))?.get(group),
-    });
-    Ok(found.map(|found| found.as_str()).into())
-}
-
-fn extract_all(regex: &Regex, a: &Args<'_>) -> Outcome {
-    let Some(group) = group(regex, a) else { return Ok(Value::Null) };
-    bounded_array(
-        matches(regex, a.text(1)).map(|captures| captures.get(group).map(|found| found.as_str()).into()),
-    )
-}
-
-/// The index of the group that the text after a `$` names, and the length of that name.
-fn reference(regex: &Regex, text: &str) -> Option<(usize, usize)> {
-    if let Some((name, _)) = text.strip_prefix('{').and_then(|name| name.split_once('}')) {
-        return Some((regex.capture_names().position(|own| own == Some(name))?, name.len() + 2));
+impl<'a> Search<'a> {
+    pub fn new(pattern: &'a Pattern, text: &'a str, work: &'a Work<'a>) -> Self {
+        Search { matcher: pattern.matcher(text).limited_to(work.left()), work }
     }
-    // Java takes as many digits as still name a group.
-    let digits = text.bytes().take(6).take_while(u8::is_ascii_digit).count();
-    let groups = (1..=digits).map_while(|length| Some((text[..length].parse().ok()?, length)));
-    groups.take_while(|(group, _)| *group < regex.captures_len()).last()
-}
 
-/// A replacement as plain texts, each followed by a group.
-fn template(regex: &Regex, mut rest: &str) -> Option<Vec<(String, Option<usize>)>> {
-    let (mut parts, mut plain) = (Vec::new(), String::new());
-    while let Some(index) = rest.find(['\\', '$']) {
-        plain.push_str(&rest[..index]);
-        let after = &rest[index + 1..];
-        let length = if rest[index..].starts_with('$') {
-            let (group, length) = reference(regex, after)?;
-            parts.push((std::mem::take(&mut plain), Some(group)));
-            length
-        } else {
-            after.chars().next().inspect(|escaped| plain.push(*escaped))?.len_utf8()
-        };
-        rest = &after[length..];
+    pub fn matches(&mut self) -> Result<bool, EvalError> {
+        self.run(Matcher::matches)
     }
-    parts.push((plain + rest, None));
-    Some(parts)
-}
 
-fn replace(regex: &Regex, a: &Args<'_>) -> Outcome {
-    let (text, template) = (a.text(0), template(regex, a.text(2)));
-    let (mut out, mut copied, mut steps) = (String::new(), 0, 0);
-    for captures in matches(regex, text) {
-        out.push_str(&text[copied..captures.get_match().start()]);
-        copied = captures.get_match().end();
-        let unknown = || EvalError::new("The replacement names no group after $, or ends with a backslash.");
-        for (plain, group) in template.as_ref().ok_or_else(unknown)? {
-            out.push_str(plain);
-            out.push_str(group.and_then(|group| captures.get(group)).map_or("", |found| found.as_str()));
-            // Empty groups make nothing, but take time.
-            steps += 1;
-            check_size(out.len().max(steps))?;
+    fn find(&mut self, wants_groups: bool) -> Result<Option<Match<'a>>, EvalError> {
+        self.run(if wants_groups { Matcher::find_with_groups } else { Matcher::find })
+    }
+
+    fn run<T>(&mut self, step: fn(&mut Matcher<'a>) -> Result<T, TooMuchWork>) -> Result<T, EvalError> {
+        let before = self.matcher.steps();
+        match step(&mut self.matcher) {
+            Ok(found) => self.work.spend(self.matcher.steps() - before).map(|()| found),
+            Err(error) => Err(self.work.give_up(format!("The expression is given up: {error}."))),
         }
     }
-    Ok((out + &text[copied..]).into())
 }
 
-fn split(regex: &Regex, a: &Args<'_>) -> Outcome {
-    let (text, mut start) = (a.text(0), 0);
-    let delimiters =
-        matches(regex, text).map(|captures| captures.get_match().range()).filter(|range| range.end > 0);
-    let parts = delimiters.chain(std::iter::once(text.len()..text.len()));
-    let mut parts =
-        bounded_array(parts.map(|range| text[std::mem::replace(&mut start, range.end)..range.start].into()))?;
-    // For a pattern that matches the empty text, ksqlDB uses Java's split, which drops empty parts at the end.
-    if let (Value::Array(parts), true) = (&mut parts, !text.is_empty() && regex.is_match("")) {
-        let kept = parts.iter().rposition(|part| part.as_str() != Some("")).map_or(0, |last| last + 1);
-        std::sync::Arc::make_mut(parts).truncate(kept);
+fn prepare(call: &Call, index: usize, body: fn(&Pattern, &Args<'_>) -> Outcome) -> Result<Kernel, SqlError> {
+    let pattern = Prepared::new(&call.arguments, index, |source| compile_pattern(source, source))?;
+    Ok(kernel(move |a| {
+        pattern.with(a, |compiled| {
+            if pattern.is_compiled_for_each_row() {
+                a.work.spend(compiled.steps_to_compile())?;
+            }
+            body(compiled, a)
+        })
+    }))
+}
+
+/// The group in the third argument, if the pattern has it.
+fn group(pattern: &Pattern, a: &Args<'_>) -> Option<usize> {
+    usize::try_from(a.int(2)).ok().filter(|group| *group <= pattern.group_count())
+}
+
+fn extract(pattern: &Pattern, a: &Args<'_>) -> Outcome {
+    let Some(group) = group(pattern, a) else { return Ok(Value::Null) };
+    let found = Search::new(pattern, a.text(1), a.work).find(group > 0)?;
+    Ok(found.and_then(|found| found.group(group)).into())
+}
+
+fn extract_all(pattern: &Pattern, a: &Args<'_>) -> Outcome {
+    let Some(group) = group(pattern, a) else { return Ok(Value::Null) };
+    let mut search = Search::new(pattern, a.text(1), a.work);
+    let mut parts = Vec::new();
+    let mut size = 0;
+
+    while let Some(found) = search.find(group > 0)? {
+        let part = Value::from(found.group(group));
+        size += part.size();
+        check_size(size)?;
+        parts.push(part);
     }
-    Ok(parts)
+    Ok(Value::Array(parts.into()))
+}
+
+fn replace(pattern: &Pattern, a: &Args<'_>) -> Outcome {
+    let text = a.text(0);
+    let replacement = pattern.replacement(a.text(2));
+    let wants_groups = replacement.as_ref().is_ok_and(|replacement| replacement.has_groups());
+    let mut search = Search::new(pattern, text, a.work);
+    let mut result = String::new();
+    let mut copied = 0;
+
+    while let Some(found) = search.find(wants_groups)? {
+        // As in Java, a replacement is wrong only when it is needed.
+        let invalid = |error: &PatternError| EvalError::new(format!("Invalid replacement: {error}."));
+        let replacement = replacement.as_ref().map_err(invalid)?;
+
+        result.push_str(&text[copied..found.range().start]);
+        for piece in replacement.pieces(&found) {
+            // Empty groups make nothing, but take time.
+            a.work.spend(1)?;
+            result.push_str(piece);
+            check_size(result.len())?;
+        }
+        copied = found.range().end;
+    }
+    Ok((result + &text[copied..]).into())
+}
+
+fn split(pattern: &Pattern, a: &Args<'_>) -> Outcome {
+    let text = a.text(0);
+    let mut search = Search::new(pattern, text, a.work);
+    let mut parts = Vec::new();
+    let mut start = 0;
+
+    while let Some(delimiter) = search.find(false)? {
+        let delimiter = delimiter.range();
+        if delimiter.end > 0 {
+            parts.push(&text[start..delimiter.start]);
+            check_size(parts.len() * size_of::<Value>())?;
+            start = delimiter.end;
+        }
+    }
+    parts.push(&text[start..]);
+
+    // For a pattern that matches the empty text, ksqlDB uses Java's split, which drops empty parts at the end.
+    if !text.is_empty() && Search::new(pattern, "", a.work).matches()? {
+        while parts.last() == Some(&"") {
+            parts.pop();
+        }
+    }
+    Ok(Value::array(parts.into_iter().map(Value::from)))
 }

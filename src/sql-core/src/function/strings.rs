@@ -157,7 +157,7 @@ fn pad(a: &Args<'_>, is_left: bool) -> Outcome {
     let Some(length) = usize::try_from(a.int(1)).ok().filter(|_| !a.bytes(2).is_empty()) else {
         return Ok(Value::Null);
     };
-    check_size(length)?;
+    a.work.check_room(length)?;
     Ok(match a.get(0) {
         Value::Bytes(bytes) => {
             Value::Bytes(padded(bytes.to_vec(), a.bytes(2).iter().copied(), length, is_left).into())
@@ -193,7 +193,7 @@ fn mask(a: &Args<'_>, first: usize, range: fn(usize, usize) -> Range<usize>) -> 
 fn replace(a: &Args<'_>) -> Outcome {
     let (text, old, new) = (a.text(0), a.text(1), a.text(2));
     if new.len() > old.len() {
-        check_size(text.matches(old).count().saturating_mul(new.len()))?;
+        a.work.check_room(text.matches(old).count().saturating_mul(new.len()))?;
     }
     Ok(text.replace(old, new).into())
 }

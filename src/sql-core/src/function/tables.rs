@@ -2,7 +2,6 @@
 
 use crate::Value;
 use crate::eval::{Args, Outcome};
-use crate::value::check_size;
 
 catalogue! { "TABLE":
     CUBE_EXPLODE ["(ARRAY<T>) -> ARRAY<T>"] "One row for each way to replace elements by NULL." Table(cube);
@@ -12,7 +11,7 @@ catalogue! { "TABLE":
 fn cube(a: &Args<'_>) -> Outcome {
     let elements = a.array(0);
     let present = elements.iter().filter(|element| !element.is_null()).count();
-    check_size(a.get(0).size().saturating_mul(1 << present.min(30)))?;
+    a.work.check_room(a.get(0).size().saturating_mul(1 << present.min(30)))?;
     let row = |choice: usize| {
         let mut bit = 1 << present;
         Value::array(elements.iter().map(|element| {

@@ -71,6 +71,13 @@ impl<'a> Parser<'a> {
 
     /// Applies a rule that must use all tokens.
     pub fn whole<T>(mut self, rule: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+        // What follows a curly quote is misread, so this is the cause of any other error.
+        for token in self.tokens.iter().filter(|token| token.kind == Kind::Unknown) {
+            if let Some(message) = token.text.chars().next().and_then(super::lexer::typographic_mistake) {
+                return Err(SqlError::new(token.at, message));
+            }
+        }
+
         let result = rule(&mut self)?;
         if self.eat(";") || self.is_at_end(0) { Ok(result) } else { Err(self.unexpected()) }
     }

@@ -53,6 +53,23 @@ fn is_word_part(character: char) -> bool {
     character.is_ascii_alphanumeric() || matches!(character, '_' | '@')
 }
 
+/// Editors and web pages also leave invisible characters between words, and joined files leave byte order marks.
+fn is_blank(character: char) -> bool {
+    character.is_whitespace() || matches!(character, '\u{200b}' | '\u{2060}' | '\u{feff}')
+}
+
+/// The mistake, if `character` is what a word processor makes of a quote or of hyphens.
+pub(super) fn typographic_mistake(character: char) -> Option<String> {
+    let (name, plain) = match character {
+        '‘' | '’' | '‚' => ("curly quote", "'"),
+        '“' | '”' | '„' => ("curly quote", "\""),
+        '´' => ("accent", "' or `"),
+        '–' | '—' | '−' => ("dash", "- or --"),
+        _ => return None,
+    };
+    Some(format!("The {name} {character} is not part of SQL; write {plain} in its place."))
+}
+
 fn length_while(text: &str, test: impl Fn(char) -> bool) -> usize {
     text.find(|character| !test(character)).unwrap_or(text.len())
 }
@@ -123,9 +140,9 @@ impl<'a> Lexer<'a> {
 
     fn skip_blanks(&mut self) -> Result<(), SqlError> {
         loop {
-            self.skip(length_while(self.rest(), char::is_whitespace));
+            self.skip(length_while(self.rest(), is_blank));
             if self.rest().starts_with("--") {
-                self.skip(length_while(self.rest(), |character| character != '\n'));
+                self.skip(length_while(self.rest(), |character| !matches!(character, '\n' | '\r')));
             } else if let Some(comment) = self.rest().strip_prefix("/*") {
                 let end = comment.find("*/");
                 self.skip(end.ok_or_else(|| SqlError::new(self.at, "This comment has no closing */."))? + 4);
@@ -147,7 +164,14 @@ impl<'a> Lexer<'a> {
             content.push(quote);
         }
         let what = if quote == '\'' { "string" } else { "name" };
-        Err(SqlError::new(self.at, format!("This {what} has no closing {quote}.")))
+        let mut message = format!("This {what} has no closing {quote}.");
+        let line =
+            self.source[..self.offset].rsplit('\n').next().into_iter().chain(self.rest().lines().next());
+        if let Some(curly) = line.flat_map(str::chars).find(|character| "‘’‚“”„".contains(*character))
+        {
+            message += &format!(" The curly quote {curly} in its line does not count as one.");
+        }
+        Err(SqlError::new(self.at, message))
     }
 
     fn token(&mut self) -> Result<Token, SqlError> {

@@ -1,7 +1,7 @@
 //! Input at and past the limits.
 
 use milena_sql_core::{
-    Column, Context, Env, MAX_DEPTH, MAX_SCRIPT_BYTES, MAX_TOKENS, Scope, SqlType, Value, parse,
+    Column, Context, Env, MAX_DEPTH, MAX_SCRIPT_BYTES, MAX_TOKENS, Scope, SqlType, Stop, Value, parse,
     parse_expression,
 };
 
@@ -70,6 +70,29 @@ fn scripts_statements_variables_and_types_are_bounded() {
     let doubled =
         format!("{}ARRAY[1]{}", "TRANSFORM(".repeat(60), ", x => STRUCT(a := x, b := x))".repeat(60));
     assert!(Scope::default().bind(&expr(&doubled)).unwrap_err().message.contains("too large or too deep"));
+}
+
+#[test]
+fn a_stop_fails_every_kind_of_evaluation() {
+    let scope = Scope::new(vec![Column::new("X", SqlType::String)]);
+    let row = [Value::from("abc")];
+    let stop = Stop::default();
+    let env = Env::new(0, 0).stopped_by(Some(stop.clone()));
+    let condition = scope.bind_condition(&expr("LEN(LPAD(x, 9, '-')) = 9")).unwrap();
+    let list = scope.bind_aggregate(&expr("COLLECT_LIST(x)")).unwrap();
+    assert_eq!(condition.test(&row, &env), Ok(true));
+
+    stop.request();
+    let stopped = "The query was stopped.";
+    assert_eq!(condition.test(&row, &env).unwrap_err().to_string(), stopped);
+    assert_eq!(list.add(&mut list.init(), &row, &env).unwrap_err().to_string(), stopped);
+}
+
+#[test]
+fn binding_computes_only_cheap_constants() {
+    let is_computed = |text| Scope::default().bind(&expr(text)).unwrap().as_constant().is_some();
+    assert!(is_computed(r"REGEXP_REPLACE(RPAD('', 10, 'x'), '\S+@\S+|\w', '')"));
+    assert!(!is_computed(r"REGEXP_REPLACE(RPAD('', 5000, 'x'), '\S+@\S+|\w', '')"));
 }
 
 #[test]

@@ -210,6 +210,9 @@ impl Plan {
         purpose: Purpose,
     ) -> Result<Scope> {
         let calls = calls(&scope, results, aggregate_calls);
+        if calls.is_empty() {
+            results.iter().try_for_each(|expr| milena_sql_core::check_function_names(expr))?;
+        }
         if query.group_by.is_empty() && calls.is_empty() {
             if query.window.is_some() || query.having.is_some() {
                 refuse!(query.at; "WINDOW and HAVING require a GROUP BY clause.");

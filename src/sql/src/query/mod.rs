@@ -5,6 +5,7 @@ mod bounds;
 mod follow;
 mod scan;
 mod scanner;
+mod supervise;
 mod tables;
 mod tail;
 mod tasks;
@@ -93,7 +94,7 @@ pub fn cells(plan: &Plan, row: &Row) -> Vec<String> {
 /// One statement, and what it needs.
 pub struct Run<'a> {
     pub cluster: &'a Arc<Cluster>,
-    pub catalogue: &'a Catalogue,
+    pub catalogue: &'a Arc<Catalogue>,
     pub properties: &'a Properties,
     pub limits: Limits,
     pub tables: Option<&'a Arc<Tables>>,
@@ -120,8 +121,8 @@ pub async fn plan(cluster: &Cluster, catalogue: &Catalogue, query: &Query) -> Re
 }
 
 impl Run<'_> {
-    /// Returns when the result is complete. The first event is [`Event::Columns`].
-    pub async fn execute(&self, statement: &Statement) -> Result<()> {
+    /// The work of [`Run::execute`], without its time limit.
+    async fn compute(&self, statement: &Statement) -> Result<()> {
         match statement {
             Statement::Print { topic, from_beginning, interval, limit } => {
                 let topic = topic::find(
@@ -140,16 +141,9 @@ impl Run<'_> {
                 self.while_allowed(&permissions::of_plan(&plan), self.push(plan)).await
             }
             Statement::Query(query) => {
-                let scan = async {
-                    let (plan, unsampled) = plan(self.cluster, self.catalogue, query).await?;
-                    self.while_allowed(
-                        &permissions::of_plan(&plan),
-                        self.scan(query, Arc::new(plan), unsampled),
-                    )
-                    .await
-                };
-                let ended = self.cluster.client.runtime().timeout(self.limits.time, scan).await;
-                ended.map_err(|_| self.limits.too_slow())?
+                let (plan, unsampled) = plan(self.cluster, self.catalogue, query).await?;
+                let needs = permissions::of_plan(&plan);
+                self.while_allowed(&needs, self.scan(query, Arc::new(plan), unsampled)).await
             }
             _ => refuse!("Only SELECT and PRINT give a stream of results. Send other statements to /ksql."),
         }

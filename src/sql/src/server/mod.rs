@@ -27,6 +27,9 @@ use crate::settings::{Properties, Session, Settings};
 /// How often the log is checked for the statements of other servers.
 const FOLLOW_INTERVAL: Duration = Duration::from_millis(500);
 
+/// How many queries and statements can compute at the same time. The other blocking threads are left to the disks.
+const COMPUTING_QUERIES_MAX: usize = 32;
+
 /// One server of a service. It answers requests as a [`milena_http::Service`].
 pub struct Server {
     runtime: Runtime,
@@ -58,7 +61,13 @@ pub(crate) fn connect(runtime: &Runtime, login: &ClusterLogin, settings: &Settin
         ..ClientConfig::default()
     };
     let registry = settings.registry.clone().map(|url| Registry::new(runtime, url));
-    Arc::new(Cluster { client: login.client(runtime, config), registry, caller: Caller::default() })
+    Arc::new(Cluster {
+        client: login.client(runtime, config),
+        registry,
+        caller: Caller::default(),
+        off_lane: milena_runtime::OffLane::with_slots(runtime, COMPUTING_QUERIES_MAX),
+        stop: None,
+    })
 }
 
 impl Server {

@@ -134,7 +134,9 @@ impl Server {
         let topology = persistent_topology(application, query, &around).await?;
         self.commit_start(query, application).await?;
         let config = self.settings.streams_config(&query.command.properties)?;
-        let streams = Arc::new(Streams::start(&self.cluster.client, topology, config).await.map_err(failed)?);
+        let starting =
+            Streams::start_off_lane(&self.cluster.client, topology, config, &self.cluster.off_lane);
+        let streams = Arc::new(starting.await.map_err(failed)?);
         running.report.with_now(|report| {
             *report = Report { instance: Some((query.sequence, streams.clone())), error: None }
         });

@@ -47,7 +47,10 @@ fn statement_error(error: &Error, text: &str, entities: Vec<Json>) -> Response {
 }
 
 pub(super) fn json_of(body: &[u8]) -> Result<Json> {
-    serde_json::from_slice(body)
+    // `curl --data-binary @FILE` sends a file as its editor has saved it
+    let text = milena_text::encoding::decode(body)
+        .map_err(|error| Error::new(format!("The request is not valid JSON: {error}.")))?;
+    serde_json::from_str(&text)
         .map_err(|error| Error::new(format!("The request is not valid JSON: {error}.")))
 }
 
@@ -195,7 +198,12 @@ impl Service for Server {
 
     fn call(&self, request: Request) -> BoxFuture<'_, Response> {
         Box::pin(async move {
-            self.answer(&request).await.unwrap_or_else(|error| {
+            // Planning and `INSERT … VALUES` evaluate expressions, which must not hold up other requests.
+            let answer = match self.this.upgrade().filter(|_| request.uri().path().starts_with("/ksql")) {
+                Some(this) => self.cluster.off_lane.drive(async move { this.answer(&request).await }).await,
+                None => self.answer(&request).await,
+            };
+            answer.unwrap_or_else(|error| {
                 let (status, body) = error_entity(&error);
                 reply(status, &body)
             })

@@ -83,8 +83,11 @@ pub struct Sql {
 }
 
 fn text_of(bytes: Vec<u8>, name: &str) -> Result<String, Problem> {
-    let text = String::from_utf8(bytes).map_err(|_| format!("{name} is not UTF-8"))?;
-    Ok(text.trim_start_matches('\u{feff}').to_owned())
+    // UTF-16 shrinks when it is decoded, so the parser would not notice that the end was cut off
+    if bytes.len() as u64 > SCRIPT_BYTES_MAX {
+        return Err(format!("{name}: The script is larger than {} MiB.", SCRIPT_BYTES_MAX >> 20));
+    }
+    milena_text::encoding::decode_lines(&bytes).map_err(|error| format!("{name}: {error}"))
 }
 
 fn read(file: &str) -> Result<String, Problem> {
@@ -230,7 +233,7 @@ pub async fn run(host: &Host, asked: Sql) -> Result<(), Problem> {
         (_, Some(file), _) => Some(read(file)?),
         _ if io::stdin().is_terminal() => None,
         _ => {
-            // one byte more, so that the parser refuses a longer script
+            // one byte more, so that a longer script is refused
             let mut bytes = Vec::new();
             io::stdin()
                 .take(SCRIPT_BYTES_MAX + 1)
