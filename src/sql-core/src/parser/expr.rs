@@ -293,8 +293,13 @@ impl Parser<'_> {
     }
 
     fn call(&mut self) -> Result<ExprKind> {
+        let at = self.at();
         let mut name = self.name()?.text.to_ascii_uppercase();
         self.advance();
+        // Binding reports other unknown functions. Here the arguments would be blamed before it gets its turn.
+        if (self.peek().is("DISTINCT") || self.peek().is("*")) && crate::function(&name).is_none() {
+            return Err(SqlError::new(at, format!("Unknown function {name}.")));
+        }
         if name == "COUNT" && self.eat_quietly("DISTINCT") {
             "COUNT_DISTINCT".clone_into(&mut name);
         } else if name == "COUNT" && self.eat_quietly("*") {
