@@ -1,10 +1,18 @@
 //! The environment variables that configure Kafka's container images: `KAFKA_NUM_PARTITIONS` is
 //! `num.partitions`. Bitnami's images use `KAFKA_CFG_NUM_PARTITIONS`. Other programs have variables with such
-//! names too, so a variable without a matching key only causes a warning.
+//! names too, so a variable without a matching key only causes a warning, unless it asks for protection.
+
+pub(crate) mod bitnami;
+pub(crate) mod java_options;
+mod variables;
 
 use std::collections::BTreeMap;
 
-use crate::key::Kind;
+pub(crate) use variables::Variables;
+
+use crate::key::{Key, Kind};
+use crate::network::{self, Network};
+use crate::security::MECHANISMS;
 use crate::value::Value;
 use crate::{Origin, Setting, broker_key, keys};
 
@@ -24,72 +32,108 @@ const NOT_KEYS: [&str; 12] = [
     "KAFKA_VERSION",
 ];
 
-/// Prefixes of keys that clients have too.
-const ALSO_OF_CLIENTS: [&str; 9] = [
+/// Prefixes of keys that clients have too, with other values.
+const ALSO_OF_CLIENTS: [&str; 6] = [
     "compression.",
     "connections.max.idle.ms",
     "fetch.max.bytes",
     "metric",
     "request.timeout.ms",
-    "sasl.",
-    "security.providers",
     "socket.connection.",
-    "ssl.",
 ];
 
 /// The directory in which the images look for stores and for files with their passwords.
 pub(crate) const SECRETS: &str = "/etc/kafka/secrets";
 /// The stores for which `KAFKA_…_FILENAME` names a file in that directory.
 const STORES: [&str; 2] = ["ssl.keystore", "ssl.truststore"];
-const JAAS_FILE: &str = "java.security.auth.login.config";
 
 const LISTENERS: &str = "listeners";
 const ADVERTISED: &str = "advertised.listeners";
 
-/// The configuration in the environment.
+/// The variables that are named after keys.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct EnvironmentSettings {
-    /// The settings, in order of keys, without duplicates.
-    pub settings: Vec<Setting>,
-    /// Variables whose names look like broker settings but match no key, in order.
-    pub unknown: Vec<String>,
-    /// The id for a new cluster, with the variable that sets it.
-    pub cluster_id: Option<(&'static str, String)>,
+pub(crate) struct EnvironmentSettings {
+    /// The settings, without duplicates.
+    pub(crate) settings: Vec<Setting>,
+    /// Variables whose names look like broker settings, and that set nothing.
+    pub(crate) unknown: Vec<String>,
 }
 
 impl EnvironmentSettings {
     /// Selects the settings among all `variables`.
-    pub fn new(variables: impl IntoIterator<Item = (String, String)>) -> EnvironmentSettings {
-        let variables: BTreeMap<String, String> = variables.into_iter().collect();
-        let cluster_id = ["CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"].into_iter().find_map(|name| {
-            Some((name, variables.get(name).filter(|id| !id.trim().is_empty())?.trim().to_owned()))
-        });
-        let (mut found, mut unknown) = (BTreeMap::new(), Vec::new());
-        if let Some(path) = variables.get("KAFKA_OPTS").and_then(|options| jaas_file(options)) {
-            found.insert(JAAS_FILE.to_owned(), ("KAFKA_OPTS".to_owned(), path.to_owned()));
-        }
+    pub(crate) fn new(variables: &BTreeMap<String, String>) -> EnvironmentSettings {
+        let mut found: BTreeMap<String, Setting> = BTreeMap::new();
+        let mut unknown = Vec::new();
         for (name, value) in variables {
-            let Some(key) = key_of(&name) else { continue };
-            if let Some(store) = key.strip_suffix(".filename").filter(|store| STORES.contains(store)) {
-                found.insert(format!("{store}.location"), (name, format!("{SECRETS}/{}", value.trim())));
-            } else if !is_of_broker(&key, &value) && password_in_file(&key).is_none() {
-                unknown.push(name);
-            } else if !(value.trim().is_empty() && [LISTENERS, ADVERTISED].contains(&key.as_str())) {
-                // if two variables set one key, that of the Apache image wins; it comes later in the order
-                found.insert(key, (name, value));
+            let Some(mut key) = key_of(name) else { continue };
+            let mut value = value.clone();
+            let is_blank = value.trim().is_empty();
+
+            let store = key.strip_suffix(".filename").filter(|store| STORES.contains(store));
+            if store.is_some() || password_in_file(&key).is_some() {
+                if is_blank {
+                    continue;
+                }
+                if let Some(store) = store {
+                    value = format!("{SECRETS}/{}", value.trim());
+                    key = format!("{store}.location");
+                }
+            } else if is_blank && [LISTENERS, ADVERTISED].contains(&key.as_str()) {
+                continue;
+            } else if !is_of_broker(&key, &value) {
+                unknown.push(name.clone());
+                continue;
+            }
+
+            // Of two variables for one key, the later in the order of names wins.
+            let setting =
+                Setting { key: key.clone(), value, origin: Origin::Environment(name.as_str().into()) };
+            if !found.get(&key).is_some_and(|earlier| erases_protection(&setting, earlier)) {
+                found.insert(key, setting);
             }
         }
-        let setting = |(key, (name, value)): (String, (String, String))| Setting {
-            key,
-            value,
-            origin: Origin::Environment(name.into()),
-        };
-        EnvironmentSettings { settings: found.into_iter().map(setting).collect(), unknown, cluster_id }
+        EnvironmentSettings { settings: found.into_values().collect(), unknown }
+    }
+
+    /// Ignores blank variables that would switch off what `file` asks for. Compose makes a variable blank if its
+    /// value is missing.
+    pub(crate) fn keep_protection_of(&mut self, file: &[Setting]) {
+        self.ignore(|setting| file.iter().any(|earlier| erases_protection(setting, earlier)));
+    }
+
+    /// Corrects the prefixes of listeners, and ignores the variables for TLS or SASL that would stop a node
+    /// without them.
+    pub(crate) fn adapt_to(&mut self, network: &Network) {
+        for index in 0..self.settings.len() {
+            let Some(key) = key_with_real_listener(&self.settings[index].key, network) else { continue };
+            if self.settings.iter().all(|setting| setting.key != key) {
+                self.settings[index].key = key;
+            }
+        }
+
+        self.ignore(|setting| {
+            if password_in_file(&setting.key).is_some() {
+                return !network.uses_tls();
+            }
+            let Some(key) = broker_key(&setting.key).or_else(|| network::listener_key(&setting.key)) else {
+                return false;
+            };
+            let value = setting.value.trim().to_ascii_lowercase();
+            let asks_for_certificates = key.name() == "ssl.client.auth"
+                && !["", "none", "false", "no", "off"].contains(&value.as_str());
+            !network.uses(key.name()) && !asks_for_certificates && !is_valid(key, &setting.value)
+        });
+    }
+
+    fn ignore(&mut self, is_ignored: impl Fn(&Setting) -> bool) {
+        for setting in self.settings.extract_if(.., |setting| is_ignored(setting)) {
+            self.unknown.extend(setting.origin.variable().map(str::to_owned));
+        }
     }
 
     /// If neither the environment nor `others` set `listeners`, listens on all interfaces at the advertised
     /// ports, as the images do.
-    pub fn listen_as_advertised(&mut self, others: &[Setting]) {
+    pub(crate) fn listen_as_advertised(&mut self, others: &[Setting]) {
         let sets = |key: &str| self.settings.iter().chain(others).any(|setting| setting.key == key);
         let advertised = self.settings.iter().find(|setting| setting.key == ADVERTISED);
         let Some(advertised) = advertised.filter(|_| !sets(LISTENERS)) else { return };
@@ -107,20 +151,39 @@ impl EnvironmentSettings {
 /// setting.
 fn key_of(name: &str) -> Option<String> {
     let rest = name.strip_prefix("KAFKA_").filter(|rest| !rest.is_empty() && !NOT_KEYS.contains(&name))?;
-    if name == "KAFKA_KRAFT_CLUSTER_ID" {
-        return None;
-    }
     let rest = rest.strip_prefix("CFG_").unwrap_or(rest).to_lowercase();
     // as in the images: `_` is a dot, `__` an underscore, `___` a dash
     Some(rest.replace('_', ".").replace("...", "-").replace("..", "_"))
 }
 
-/// The JAAS file among the `options` of the JVM. Java reads `-Dname==path` as "only this file".
-fn jaas_file(options: &str) -> Option<&str> {
-    let mut options = options.split_whitespace().map(|option| option.trim_matches(['"', '\'']));
-    let value =
-        options.rfind(|option| option.strip_prefix("-D").is_some_and(|rest| rest.starts_with(JAAS_FILE)));
-    Some(value?.split_once('=')?.1.trim_start_matches('='))
+/// Whether `later` is blank, and would remove the value that `earlier` gives to a security key.
+fn erases_protection(later: &Setting, earlier: &Setting) -> bool {
+    // A blank value is the documented way to switch the check of host names off.
+    let is_meant = later.key.ends_with("ssl.endpoint.identification.algorithm");
+    later.key == earlier.key
+        && later.value.trim().is_empty()
+        && !earlier.value.trim().is_empty()
+        && keys::security_key(&later.key).is_some()
+        && !is_meant
+}
+
+/// The key `name` with the separators of the listener and mechanism that it spells. In a variable's name, `SASL_SSL`
+/// and `SCRAM_SHA_256` become words with dots. `None` if it spells none of the node's listeners, or several.
+fn key_with_real_listener(name: &str, network: &Network) -> Option<String> {
+    let (scope, key) = network::split_listener_key(name)?;
+    let letters = |text: &str| text.replace(['.', '_', '-'], "");
+
+    let mut scopes = Vec::new();
+    for (listener, _) in network.protocols() {
+        scopes.push(listener.to_ascii_lowercase());
+        scopes.extend(MECHANISMS.map(|mechanism| format!("{listener}.{mechanism}").to_ascii_lowercase()));
+    }
+    scopes.retain(|real| letters(real) == letters(scope));
+
+    match scopes.as_slice() {
+        [real] => Some(format!("listener.name.{real}.{}", key.name())),
+        _ => None,
+    }
 }
 
 /// The password key for a key such as `ssl.key.credentials`, whose value names a file in [`SECRETS`].
@@ -168,11 +231,26 @@ impl Origin {
     }
 }
 
-/// Whether `key` is a broker key and `value` is valid for a broker, not only for a client.
+/// Whether a variable for `key` is meant for this broker. If it is, an invalid value stops the start.
 fn is_of_broker(key: &str, value: &str) -> bool {
-    let Some(known) = broker_key(key) else { return keys::is_open(key) };
-    let is_of_clients = ALSO_OF_CLIENTS.iter().any(|prefix| key.starts_with(prefix));
-    !is_of_clients || value.contains("${") || Value::parse(known, value).is_ok()
+    let Some(known) = broker_key(key).or_else(|| network::listener_key(key)) else {
+        return keys::is_open(key);
+    };
+    if is_valid(known, value) {
+        return true;
+    }
+    if value.trim().is_empty() {
+        // A blank variable asks for nothing. But if it was not filled in by mistake, the default must not leave the
+        // node open, or its data in another directory.
+        let protects = keys::security_key(key).is_some() && known.kind() != Kind::Class;
+        return protects || key.starts_with("log.dir");
+    }
+    !ALSO_OF_CLIENTS.iter().any(|prefix| key.starts_with(prefix))
+}
+
+/// A value for a provider is checked later.
+fn is_valid(key: &'static Key, value: &str) -> bool {
+    value.contains("${") || Value::parse(key, value).is_ok()
 }
 
 impl Setting {
@@ -199,7 +277,7 @@ mod tests {
 
     fn of(variables: &[(&str, &str)]) -> EnvironmentSettings {
         let owned = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
-        EnvironmentSettings::new(variables.iter().map(owned))
+        EnvironmentSettings::new(&variables.iter().map(owned).collect())
     }
 
     fn pairs(environment: &EnvironmentSettings) -> Vec<(&str, &str)> {
@@ -226,7 +304,7 @@ mod tests {
                 ("num.partitions", "3"),
             ]
         );
-        assert_eq!((environment.unknown, environment.cluster_id), (Vec::new(), None));
+        assert_eq!(environment.unknown, [""; 0]);
         assert_eq!(environment.settings[3].origin.to_string(), "KAFKA_NUM_PARTITIONS");
     }
 
@@ -247,11 +325,11 @@ mod tests {
     }
 
     #[test]
-    fn the_apache_images_name_wins_and_both_names_set_the_cluster_id() {
-        let both = of(&[("KAFKA_NODE_ID", "1"), ("KAFKA_CFG_NODE_ID", "2"), ("KAFKA_KRAFT_CLUSTER_ID", "b")]);
+    fn the_later_of_two_variables_wins_unless_it_erases_protection() {
+        let both = of(&[("KAFKA_NODE_ID", "1"), ("KAFKA_CFG_NODE_ID", "2")]);
         assert_eq!(pairs(&both), [("node.id", "1")]);
-        assert_eq!(both.cluster_id, Some(("KAFKA_KRAFT_CLUSTER_ID", "b".to_owned())));
-        assert_eq!(of(&[("CLUSTER_ID", "a")]).cluster_id, Some(("CLUSTER_ID", "a".to_owned())));
+        let blank = of(&[("KAFKA_SSL_CLIENT_AUTH", ""), ("KAFKA_CFG_SSL_CLIENT_AUTH", "required")]);
+        assert_eq!(pairs(&blank), [("ssl.client.auth", "required")]);
     }
 
     #[test]

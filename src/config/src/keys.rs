@@ -1,6 +1,6 @@
 //! The tables of keys, and look-up by name. The tables were taken from the definitions in Kafka 4.4.0.
 
-use crate::key::Key;
+use crate::key::{Key, Kind};
 
 mod cluster;
 mod dynamic;
@@ -37,6 +37,22 @@ pub fn topic_keys() -> impl Iterator<Item = &'static Key> {
 /// All broker keys that only Milena has, in order of names.
 pub fn own_keys() -> impl Iterator<Item = &'static Key> {
     own::KEYS.iter()
+}
+
+/// The broker keys that protect a node: those of TLS, SASL, tokens, the authorizer and HTTP. A new key of
+/// Milena's own is one of them unless it is excepted here.
+pub fn security_keys() -> impl Iterator<Item = &'static Key> {
+    const OTHERS: [&str; 3] = ["http.listeners", "milena.log.", "milena.registry."];
+    let own = own_keys().filter(|key| !OTHERS.iter().any(|other| key.name().starts_with(other)));
+    let all = security::KEYS.iter().chain(own).chain(broker_key("listener.security.protocol.map"));
+    // A class has no effect, but is refused where it would.
+    all.filter(|key| key.own_effect().is_some() || key.kind() == Kind::Class)
+}
+
+/// The security key that `name` sets, with or without the prefix of a listener.
+pub(crate) fn security_key(name: &str) -> Option<&'static Key> {
+    let name = crate::network::listener_key(name).map_or(name, |key| key.name());
+    security_keys().find(|key| key.name() == name)
 }
 
 /// The broker key `name`.

@@ -7,7 +7,7 @@
 //! files, environment variables or clocks.
 //!
 //! - [`read_properties`], [`parse_properties`], [`parse_set`]: files and text to [`Setting`]s.
-//! - [`EnvironmentSettings`]: the environment variables of Kafka's container images.
+//! - [`NodeSettings`]: a node's file and flags, with the environment variables of Kafka's container images.
 //! - [`resolve_providers`]: replaces `${provider:[path:]key}` in values.
 //! - [`ServerConfig`]: the typed configuration of a node.
 //! - [`SecurityConfig`], [`ClientSecuritySettings`]: TLS, SASL and authorization of a node and of a client.
@@ -32,6 +32,7 @@ mod key;
 mod keys;
 mod network;
 mod node_limits;
+mod node_settings;
 mod printed;
 mod properties;
 mod providers;
@@ -57,13 +58,15 @@ pub use describe::{
 pub use describe_target::{DescribeTarget, only_named};
 pub use dynamic::Dynamic;
 pub use endpoint::{Endpoint, Listener, SecurityProtocol, Voter};
-pub use environment::{ConfiguredDirectories, EnvironmentSettings, directories_of};
+pub use environment::java_options::jaas_file_in;
+pub use environment::{ConfiguredDirectories, directories_of};
 pub use error::{ConfigError, InvalidConfig};
 pub use group::{Assignor, ConsumerGroupConfig, GroupConfig, StreamsGroupConfig};
 pub use groups::GroupsConfig;
 pub use http::{HttpAuthentication, HttpConfig, HttpUser};
 pub use key::{Check, Default, Key, Kind};
-pub use keys::{broker_key, broker_keys, dynamic_key, own_keys, topic_key, topic_keys};
+pub use keys::{broker_key, broker_keys, dynamic_key, own_keys, security_keys, topic_key, topic_keys};
+pub use node_settings::{FirstStart, NodeSettings, ScramUser};
 pub use properties::{parse_properties, parse_set, read_properties};
 pub use providers::{ConfigSources, resolve_providers};
 pub use quorum::QuorumConfig;

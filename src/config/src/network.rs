@@ -42,6 +42,8 @@ pub(crate) struct Network {
     /// The protocol of the first of `controller_names`, which a node uses to reach the controllers.
     pub(crate) controller_protocol: SecurityProtocol,
     pub(crate) inter_broker: String,
+    /// The names in `listener.security.protocol.map`. Some may be listeners of other nodes.
+    pub(crate) mapped_names: Vec<String>,
 }
 
 impl Network {
@@ -59,6 +61,7 @@ impl Network {
         };
         let listeners = listeners(settings, "listeners", protocol)?;
         check_ports(settings, &listeners)?;
+        check_unmapped_controllers(settings, roles, &map, &listeners, &controller_names)?;
         let is_broker = |listener: &&Listener| !controller_names.contains(&listener.name);
         check_roles(settings, roles, &listeners, is_broker)?;
         let told = match settings.get("advertised.listeners") {
@@ -84,14 +87,41 @@ impl Network {
             controllers,
             controller_protocol,
             inter_broker,
+            mapped_names: map.into_iter().map(|(name, _)| name).collect(),
         })
+    }
+
+    /// The listeners that the node has or connects to, each once.
+    pub(crate) fn protocols(&self) -> impl Iterator<Item = (&str, SecurityProtocol)> {
+        let own = self.listeners.iter().map(|listener| (listener.name.as_str(), listener.security));
+        let controller = self.controller_names[0].as_str();
+        own.chain((!self.listens_at(controller)).then_some((controller, self.controller_protocol)))
     }
 
     /// The protocol of the listener `name`, if the node has it or connects to it.
     pub(crate) fn protocol_of(&self, name: &str) -> Option<SecurityProtocol> {
-        let own =
-            self.listeners.iter().find(|listener| listener.name == name).map(|listener| listener.security);
-        own.or((self.controller_names[0] == name).then_some(self.controller_protocol))
+        self.protocols().find(|(other, _)| *other == name).map(|(_, protocol)| protocol)
+    }
+
+    pub(crate) fn listens_at(&self, name: &str) -> bool {
+        self.listeners.iter().any(|listener| listener.name == name)
+    }
+
+    pub(crate) fn uses_tls(&self) -> bool {
+        self.protocols().any(|(_, protocol)| protocol.uses_tls())
+    }
+
+    pub(crate) fn uses_sasl(&self) -> bool {
+        self.protocols().any(|(_, protocol)| protocol.uses_sasl())
+    }
+
+    /// False for a key of TLS or SASL if no listener has that protocol.
+    pub(crate) fn uses(&self, key: &str) -> bool {
+        match key.split('.').next() {
+            Some("ssl") => self.uses_tls(),
+            Some("sasl") => self.uses_sasl(),
+            _ => true,
+        }
     }
 
     /// Replaces `0.0.0.0` in advertised addresses. A node that is the only voter is advertised as
@@ -142,6 +172,30 @@ impl Network {
             *host == server.host || (is_loopback(&server.host) && (is_loopback(host) || is_everywhere))
         })
     }
+}
+
+/// A controller listener without an entry in the map is PLAINTEXT. That must not happen because the name in its
+/// entry is misspelt, so the map must not secure a listener that the node does not know.
+fn check_unmapped_controllers(
+    settings: &Settings,
+    roles: Roles,
+    map: &[(String, SecurityProtocol)],
+    listeners: &[Listener],
+    controller_names: &[String],
+) -> Result<(), ConfigError> {
+    let is_own = |name: &String| listeners.iter().any(|listener| listener.name == *name);
+    let is_mapped = |name: &String| map.iter().any(|(mapped, _)| mapped == name);
+    let mut used = controller_names.iter().filter(|name| is_own(name) || !roles.controller);
+    let Some(unmapped) = used.find(|name| !is_mapped(name)) else { return Ok(()) };
+
+    for (name, protocol) in map {
+        let is_known = is_own(name) || controller_names.contains(name) || name == protocol.name();
+        if !is_known && *protocol != SecurityProtocol::Plaintext {
+            let reason = format!("it has an entry for {name}, which is no listener, and none for {unmapped}");
+            return Err(settings.refuse("listener.security.protocol.map", reason));
+        }
+    }
+    Ok(())
 }
 
 /// Checks that a node has the listeners that its roles need, and no others.
@@ -197,7 +251,7 @@ fn protocol_map(settings: &Settings) -> Result<Vec<(String, SecurityProtocol)>, 
     let value = settings.value(KEY);
     let entries =
         value.text().unwrap_or_default().split(',').map(str::trim).filter(|entry| !entry.is_empty());
-    let mut map = Vec::new();
+    let mut map: Vec<(String, SecurityProtocol)> = Vec::new();
     for entry in entries {
         let (name, protocol) = entry
             .split_once(':')
@@ -205,7 +259,11 @@ fn protocol_map(settings: &Settings) -> Result<Vec<(String, SecurityProtocol)>, 
         let protocol = SecurityProtocol::from_name(protocol.trim()).ok_or_else(|| {
             settings.refuse(KEY, format!("`{protocol}` is not PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL"))
         })?;
-        map.push((name.trim().to_ascii_uppercase(), protocol));
+        let name = name.trim().to_ascii_uppercase();
+        if map.iter().any(|(earlier, other)| *earlier == name && *other != protocol) {
+            return Err(settings.refuse(KEY, format!("`{name}` has two protocols")));
+        }
+        map.push((name, protocol));
     }
     Ok(map)
 }

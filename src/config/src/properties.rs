@@ -10,18 +10,23 @@ use crate::{ConfigError, Origin, Setting};
 /// UTF-8 or UTF-16. Without one, each line is UTF-8 if it is valid UTF-8, else Latin-1. Java reads all of
 /// them as Latin-1, which breaks non-ASCII values in UTF-8 files.
 pub fn read_properties(bytes: &[u8], name: &str) -> Result<Vec<Setting>, ConfigError> {
-    let text = match bytes {
-        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
-        [0xef, 0xbb, 0xbf, rest @ ..] => utf8_or_latin1(rest),
-        _ => utf8_or_latin1(bytes),
-    };
+    let text = decode(bytes);
     if let Some(zero) = text.find('\0') {
         let line = natural_lines(&text[..zero]).count();
         let reason = "the file contains a zero byte: save the file as UTF-8 text";
         return Err(ConfigError::Syntax { origin: Origin::File { name: name.into(), line }, reason });
     }
     parse_properties(&text, name)
+}
+
+/// The text of a file, in the encodings of [`read_properties`].
+pub(crate) fn decode(bytes: &[u8]) -> String {
+    match bytes {
+        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
+        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
+        [0xef, 0xbb, 0xbf, rest @ ..] => utf8_or_latin1(rest),
+        _ => utf8_or_latin1(bytes),
+    }
 }
 
 /// Invalid parts become replacement characters.

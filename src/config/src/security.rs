@@ -7,6 +7,7 @@ mod sasl;
 mod secret;
 mod source;
 mod tls;
+mod unused;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,13 +15,14 @@ use std::time::Duration;
 pub use client::ClientSecuritySettings;
 pub use listener::ListenerSecuritySettings;
 pub use sasl::SaslSettings;
+pub(crate) use sasl::{MECHANISMS, mechanism};
 pub use secret::Secret;
 pub use tls::{ClientAuth, TlsSettings};
 pub(crate) use tls::{http_tls, is_dynamic};
 
 use self::listener::OfListener;
 use self::source::Source;
-use crate::network::{self, Network};
+use crate::network::Network;
 use crate::server::{flag, int, millis, size};
 use crate::{ConfigError, SecurityProtocol, Settings};
 
@@ -87,14 +89,20 @@ pub struct QuotaWindow {
 }
 
 impl SecurityConfig {
-    /// Adds a warning for each security key that no listener uses.
+    /// Adds a warning for each security key that no listener uses, and fails if one should.
     pub(crate) fn new(
         settings: &Settings,
         network: &Network,
         warnings: &mut Vec<String>,
     ) -> Result<SecurityConfig, ConfigError> {
         let source = Source::Node(settings, &[]);
-        source.class("client.quota.callback.class", None)?;
+        for key in [
+            "alter.config.policy.class.name",
+            "client.quota.callback.class",
+            "create.topic.policy.class.name",
+        ] {
+            source.class(key, None)?;
+        }
         let mut listeners = BTreeMap::new();
         for listener in &network.listeners {
             let of = OfListener { settings, name: &listener.name, protocol: listener.security };
@@ -142,7 +150,7 @@ impl SecurityConfig {
             allows_open_listeners: flag(settings, "milena.allow.open.listeners"),
             audit_log: source.text("milena.audit.log"),
         };
-        warn_of_unused(settings, network, warnings);
+        unused::check(&config, settings, network, warnings)?;
         Ok(config)
     }
 }
@@ -171,45 +179,4 @@ fn authorizer(settings: &Settings) -> Result<Option<AuthorizerSettings>, ConfigE
     }
     let allow_everyone_if_no_acl_found = flag(settings, "allow.everyone.if.no.acl.found");
     Ok(Some(AuthorizerSettings { super_users, allow_everyone_if_no_acl_found }))
-}
-
-/// Such keys look like protection, and Kafka ignores them too.
-fn warn_of_unused(settings: &Settings, network: &Network, warnings: &mut Vec<String>) {
-    const JAAS: &str = "sasl.jaas.config";
-    const NEEDS_PREFIX: &str = "a node reads it only as listener.name.LISTENER.MECHANISM.sasl.jaas.config";
-    if settings.get(JAAS).is_some() {
-        warnings.push(format!("{}: `{JAAS}` has no effect, as {NEEDS_PREFIX}", settings.origin(JAAS)));
-    }
-    if settings.get("super.users").is_some()
-        && settings.get("authorizer.class.name").is_none_or(str::is_empty)
-    {
-        let origin = settings.origin("super.users");
-        warnings.push(format!("{origin}: `super.users` has no effect, as authorizer.class.name is not set"));
-    }
-    for (name, _, origin) in settings.of_listeners() {
-        let Some((scope, key)) = network::split_listener_key(name) else { continue };
-        if key.name().starts_with("max.") {
-            continue;
-        }
-        let scope = scope.to_ascii_uppercase();
-        let without = |mechanism: &str| scope.strip_suffix(mechanism)?.strip_suffix('.');
-        let of_mechanism = sasl::MECHANISMS.into_iter().find_map(without);
-        let listener = of_mechanism.unwrap_or(&scope);
-        let reason = match network.protocol_of(listener) {
-            None => format!("`listeners` has no {listener}"),
-            Some(_) if name != name.to_ascii_lowercase() => "its prefix is not in lower case".to_owned(),
-            Some(protocol) if !uses(protocol, key.name()) => format!("{listener} is {}", protocol.name()),
-            Some(_) if key.name() == JAAS && of_mechanism.is_none() => NEEDS_PREFIX.to_owned(),
-            Some(_) => continue,
-        };
-        warnings.push(format!("{origin}: `{name}` has no effect, as {reason}"));
-    }
-}
-
-fn uses(protocol: SecurityProtocol, key: &str) -> bool {
-    match key {
-        "principal.builder.class" => protocol != SecurityProtocol::Plaintext,
-        _ if key.starts_with("ssl.") => protocol.uses_tls(),
-        _ => protocol.uses_sasl(),
-    }
 }

@@ -289,7 +289,7 @@ impl ServerConfig {
     }
 }
 
-fn roles(settings: &Settings) -> Roles {
+pub(crate) fn roles(settings: &Settings) -> Roles {
     let value = settings.value("process.roles");
     let has = |role: &str| value.list().iter().any(|item| item == role);
     Roles { broker: has("broker"), controller: has("controller") }

@@ -2,10 +2,17 @@
 //! Milena. Only misspelt keys are errors: otherwise the setting would silently have no effect.
 
 use crate::key::Key;
-use crate::{ConfigError, Origin, broker_keys, keys, own_keys, suggest, topic_key};
+use crate::{
+    ConfigError, InvalidConfig, Origin, broker_keys, keys, own_keys, security_keys, suggest, topic_key,
+};
 
 /// The warning that `key` is ignored, or an error if it is a misspelt key.
 pub(crate) fn ignore(key: &str, origin: &Origin) -> Result<String, ConfigError> {
+    // A line that was copied from a Compose file has the name of the variable.
+    let plain = key.strip_prefix("KAFKA_CFG_").or_else(|| key.strip_prefix("KAFKA_")).unwrap_or(key);
+    if let Some(suggestion) = meant_security_key(plain) {
+        return Err(ConfigError::UnknownKey { key: key.to_owned(), origin: origin.clone(), suggestion });
+    }
     if keys::is_open(key) {
         return Ok(format!("{origin}: `{key}` is accepted and has no effect in Milena yet"));
     }
@@ -20,12 +27,38 @@ pub(crate) fn ignore(key: &str, origin: &Origin) -> Result<String, ConfigError> 
     if let Some(suggestion) = suggest::nearest(key, broker_keys().chain(own_keys()).map(Key::name)) {
         return Err(ConfigError::UnknownKey { key: key.to_owned(), origin: origin.clone(), suggestion });
     }
+    if key.starts_with("milena.http.") {
+        // No plug-in has such keys, and this one may be meant to switch authentication on.
+        let invalid = InvalidConfig::Conflict(format!("`{key}` is not a key of HTTP listeners"));
+        return Err(ConfigError::Invalid { origin: origin.clone(), invalid });
+    }
     match looks_like_a_key(key) {
         true => Ok(format!("{origin}: `{key}` is not a broker key and is ignored, as in Kafka")),
         // the text is not shown, since it may be part of a private key that was pasted without its
         // backslashes
         false => Ok(format!("{origin}: the line is not a broker setting and is ignored, as in Kafka")),
     }
+}
+
+/// The security key that `wrong` is a misspelling of, with or without the prefix of a listener.
+pub(crate) fn meant_security_key(wrong: &str) -> Option<&'static str> {
+    /// What Bitnami's image and Confluent's HTTP services call `ssl.client.auth`.
+    const OTHER_NAMES: [&str; 2] = ["ssl.client.authentication", "tls.client.auth"];
+    const MOST_WORDS: usize = 20;
+
+    let nearest = |wrong: &str| {
+        // `super.users` only grants, and other programs have a SUPER_USER.
+        let names = security_keys().map(Key::name).filter(|name| *name != "super.users");
+        let name = suggest::nearest(wrong, names.chain(OTHER_NAMES))?;
+        Some(if OTHER_NAMES.contains(&name) { "ssl.client.auth" } else { name })
+    };
+
+    let words: Vec<&str> = wrong.splitn(MOST_WORDS, ['.', '_']).collect();
+    let has_prefix = words.len() > 2
+        && (words[0].eq_ignore_ascii_case("listener")
+            || suggest::nearest(&words[..2].join("."), ["listener.name"].into_iter()).is_some());
+    let starts = if has_prefix { words.len() } else { 1 };
+    (0..starts).find_map(|start| nearest(&words[start..].join(".")))
 }
 
 /// Whether `text` consists of words separated by dots.

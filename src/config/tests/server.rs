@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use milena_config::{
-    ClientAuth, ConfigSources, Dynamic, EnvironmentSettings, GroupConfig, Origin, SecurityProtocol,
-    ServerConfig, broker_keys, describe_broker, describe_cluster, describe_group, own_keys, parse_properties,
-    parse_set, resolve_providers, topic_keys,
+    ClientAuth, ConfigSources, Dynamic, GroupConfig, NodeSettings, Origin, SecurityProtocol, ServerConfig,
+    broker_keys, describe_broker, describe_cluster, describe_group, own_keys, parse_properties, parse_set,
+    topic_keys,
 };
 use milena_types::NodeId;
 
@@ -228,8 +228,9 @@ fn keys_of_a_mechanism_override_those_of_its_listener_and_of_the_node() {
     });
     assert_eq!(facts.collect::<Vec<_>>(), [(2, Some("mechanism")), (3, None)]);
     assert_eq!(config.security.inter_broker.sasl.as_ref(), listener.sasl.first());
-    assert_eq!(warnings.len(), 3, "{warnings:#?}");
-    assert!(warnings[1].ends_with("`listeners` has no SASL.SSL"), "{warnings:#?}");
+    assert_eq!(warnings.len(), 4, "{warnings:#?}");
+    assert!(warnings[1].contains("a SASL_SSL listener reads only"), "{warnings:#?}");
+    assert!(warnings[2].ends_with("`listeners` has no SASL.SSL"), "{warnings:#?}");
 }
 
 #[test]
@@ -280,10 +281,10 @@ fn the_variables_of_kafkas_images_name_stores_passwords_and_the_jaas_file() {
         ("KAFKA_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM", " "),
         ("KAFKA_OPTS", "-Xss1m -Djava.security.auth.login.config=/etc/jaas.conf -Da=b"),
     ];
-    let environment = EnvironmentSettings::new(variables.map(|(name, value)| (name.into(), value.into())));
-    let (config, warnings) =
-        ServerConfig::new(resolve_providers(environment.settings, &Secrets).unwrap()).unwrap();
-    assert_eq!((warnings, environment.unknown), (vec![], vec![]));
+    let variables = variables.map(|(name, value)| (name.into(), value.into()));
+    let node = NodeSettings::new(Vec::new(), variables, Vec::new(), &Secrets).unwrap();
+    let (config, warnings) = ServerConfig::new(node.settings).unwrap();
+    assert_eq!((warnings, node.warnings), (vec![], vec![]));
     let listener = &config.security.listeners["SASL_SSL"];
     let tls = listener.tls.clone().unwrap();
     assert_eq!(tls.keystore_location.as_deref(), Some("/etc/kafka/secrets/kafka.jks"));

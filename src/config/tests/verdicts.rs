@@ -18,6 +18,8 @@ const INTENDED: &[(&str, &str)] = &[
     ("replica.selector.class=", "Kafka loads the class later and then stops"),
     ("authorizer.class.name=", "only the StandardAuthorizer is built in"),
     ("client.quota.callback.class=", "the quotas of a class would silently not apply"),
+    (".policy.class.name=", "the policy of a class would silently not apply"),
+    ("ssl.client.auth=required", "a broker without TLS and SASL would serve everybody"),
     ("default.replication.factor=", "Kafka starts, but refuses topics without a replication factor"),
     ("broker.heartbeat.interval.ms=", "Kafka starts, but sends heartbeats without a pause or too late"),
     (

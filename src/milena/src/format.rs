@@ -206,23 +206,34 @@ pub async fn format(
 }
 
 /// Formats the directories of `config` for the cluster `cluster_id` if none of them is formatted, as Kafka's
-/// container images do. Does nothing if the initial voters are unknown.
+/// container images do. `voters` count for a controller without `controller.quorum.voters`, and may be empty. Does
+/// nothing if the initial voters are unknown.
 pub async fn format_new(
     runtime: &Runtime,
     config: &ServerConfig,
     cluster_id: &str,
+    voters: Vec<InitialController>,
+    users: Vec<AddScram>,
 ) -> Result<(), FormatError> {
     for path in config.log_dirs.iter().chain([&config.metadata_log_dir]) {
         if data_directory::is_formatted(runtime, path).await {
             return Ok(());
         }
     }
-    let first = match (config.quorum.is_own, config.roles.controller && config.quorum.voters.is_empty()) {
-        (true, _) => Format::Alone,
-        (false, false) => Format::Configured,
-        (false, true) => return Ok(()),
+
+    let needs_voters = config.roles.controller && config.quorum.voters.is_empty();
+    let first = if needs_voters && !voters.is_empty() {
+        Format::InitialControllers(voters)
+    } else if config.quorum.is_own {
+        Format::Alone
+    } else if needs_voters {
+        return Ok(());
+    } else {
+        Format::Configured
     };
-    format(runtime, config, Formatting::of_the_rest(cluster_id, first)).await.map(drop)
+    format(runtime, config, Formatting { users, ..Formatting::of_the_rest(cluster_id, first) })
+        .await
+        .map(drop)
 }
 
 fn record((name, level): &(String, i16)) -> MetadataRecord {

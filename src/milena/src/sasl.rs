@@ -7,6 +7,8 @@ use milena_security::sasl::{
     Jaas, KeySetSettings, SaslClient, SaslServer, ServerParts, SettingsError, TokenKey,
 };
 
+use crate::quorum::controller_listener;
+
 const JAAS: &str = "sasl.jaas.config";
 
 /// What the listeners of a node share.
@@ -25,14 +27,20 @@ impl NodeSasl {
         cluster_id: &str,
     ) -> Result<NodeSasl, SettingsError> {
         let security = &config.security;
-        let of_listeners = security.listeners.values().flat_map(|listener| &listener.sasl);
-        let mut all = of_listeners.chain(&security.inter_broker.sasl).chain(&security.controller.sasl);
+        let controller = controller_listener(config);
+        let mut all: Vec<(&str, &SaslSettings)> = Vec::new();
+        for (name, listener) in &security.listeners {
+            all.extend(listener.sasl.iter().map(|settings| (name.as_str(), settings)));
+        }
+        all.extend(security.controller.sasl.iter().map(|settings| (controller.as_str(), settings)));
+
+        let without_entry = all.into_iter().filter(|(_, settings)| !settings.values.contains_key(JAAS));
+        let readers: Vec<&str> = without_entry.map(|(listener, _)| listener).collect();
         let jaas = match &security.jaas_file {
-            Some(path) if all.any(|settings| !settings.values.contains_key(JAAS)) => {
-                Some(read_jaas(runtime, path).await?)
-            }
+            Some(path) if !readers.is_empty() => Some(read_jaas(runtime, path, &readers).await?),
             _ => None,
         };
+
         let secret = security.tokens.secret_key.as_ref().map(|secret| secret.expose());
         // a peer learns the cluster id only after a login, unless another listener is open
         let salt_seed = format!("{cluster_id} {}", secret.unwrap_or_default());
@@ -74,16 +82,18 @@ impl NodeSasl {
     }
 }
 
-async fn read_jaas(runtime: &Runtime, path: &str) -> Result<String, SettingsError> {
+/// The text of the JAAS file, whose sections for `listeners` can be used as they stand.
+async fn read_jaas(runtime: &Runtime, path: &str, listeners: &[&str]) -> Result<String, SettingsError> {
     let wrong = |reason: String| SettingsError(format!("the JAAS file {path} {reason}"));
     let bytes = milena_tls::read_file(runtime, path)
         .await
         .map_err(|error| wrong(format!("cannot be read: {error}")))?;
     let text = String::from_utf8(bytes).map_err(|_| wrong("is not UTF-8".to_owned()))?;
-    if Jaas::parse(&text).map_err(|error| wrong(format!("is not valid: {error}")))?.has_placeholder() {
-        return Err(wrong(
-            "has a value with ${…}, but Java's system properties are not supported".to_owned(),
-        ));
+    let jaas = Jaas::parse(&text).map_err(|error| wrong(format!("is not valid: {error}")))?;
+    if let Some(listener) = listeners.iter().find(|listener| jaas.has_placeholder(Some(listener))) {
+        return Err(wrong(format!(
+            "has a value with ${{…}} for listener {listener}, but Java's system properties are not supported"
+        )));
     }
     Ok(text)
 }

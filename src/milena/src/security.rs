@@ -67,15 +67,17 @@ impl NodeSecurity {
                 security.sasl.insert(name.clone(), sasl.server(&listener.sasl, name).await.map_err(refused)?);
             }
         }
-        let to_brokers = (between_brokers.as_str(), &settings.inter_broker);
         if has_peers {
-            security.inter_broker =
-                security.client(runtime, &sasl, to_brokers, TlsConnector::between_nodes).await?;
+            let usable = without_missing_login(config, &sasl);
+            security.inter_broker = security
+                .client(runtime, &sasl, (between_brokers.as_str(), &usable), TlsConnector::between_nodes)
+                .await?;
             let name = controller_listener(config);
             security.controller =
                 security.client(runtime, &sasl, (&name, &settings.controller), TlsConnector::new).await?;
         } else {
             // a single node connects to itself only to validate schema ids, so it starts without a login
+            let to_brokers = (between_brokers.as_str(), &settings.inter_broker);
             let to_itself = security.client(runtime, &sasl, to_brokers, TlsConnector::pinned).await;
             security.inter_broker = to_itself.unwrap_or_default();
         }
@@ -121,6 +123,21 @@ impl NodeSecurity {
             ..ListenerSecurity::default()
         }
     }
+}
+
+/// The settings for connections to other brokers. As in Kafka, a broker that is its own quorum starts without a
+/// user name and password for them, since it may never have another broker to connect to.
+fn without_missing_login(config: &ServerConfig, sasl: &NodeSasl) -> ClientSecuritySettings {
+    let mut settings = config.security.inter_broker.clone();
+    let with_password = settings.sasl.as_ref().filter(|login| login.mechanism != "OAUTHBEARER");
+    let missing =
+        with_password.and_then(|login| sasl.client(login, &config.inter_broker_listener_name).err());
+
+    if let Some(missing) = missing.filter(|_| config.quorum.is_own) {
+        tracing::warn!("this broker cannot log in to other brokers, so none should join it: {missing}");
+        settings.sasl = None;
+    }
+    settings
 }
 
 fn refused(error: impl ToString) -> StartError {

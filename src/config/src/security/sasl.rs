@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 /// The mechanisms that Milena supports.
-pub(super) const MECHANISMS: [&str; 4] = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"];
+pub(crate) const MECHANISMS: [&str; 4] = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"];
 
 /// The settings of one mechanism. `Debug` shows no values.
 #[derive(Clone, PartialEq, Eq, Default)]
@@ -29,7 +29,7 @@ impl fmt::Debug for SaslSettings {
 }
 
 /// The supported mechanism `name`, or what is expected instead.
-pub(super) fn mechanism(name: &str) -> Result<&'static str, &'static str> {
+pub(crate) fn mechanism(name: &str) -> Result<&'static str, &'static str> {
     let supported = MECHANISMS.into_iter().find(|mechanism| mechanism.eq_ignore_ascii_case(name));
     supported.ok_or(match name.eq_ignore_ascii_case("GSSAPI") {
         true => "GSSAPI (Kerberos) is not supported; use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER",

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::Args;
 use milena_client::{ClientConfig, HostPort, SecuritySettings};
-use milena_config::{ConfigSources, EnvironmentSettings, read_properties, resolve_providers};
+use milena_config::{ConfigSources, jaas_file_in, read_properties, resolve_providers};
 use milena_security::sasl::Jaas;
 
 use super::sources::{self, LocalSources};
@@ -89,15 +89,11 @@ impl ClientFile {
         if !uses_sasl || self.get(JAAS).or(self.get("sasl.username")).is_some() {
             return Ok(());
         }
-        let options = sources::variables().into_iter().filter(|(name, _)| name == "KAFKA_OPTS");
-        let settings = EnvironmentSettings::new(Vec::from_iter(options)).settings;
-        if let Some(path) =
-            settings.iter().find(|it| it.key == "java.security.auth.login.config").map(|it| &it.value)
-        {
+        let options = LocalSources.variable("KAFKA_OPTS").unwrap_or_default();
+        if let Some(path) = jaas_file_in(&options) {
             let bytes = sources::read(path).map_err(|error| format!("the JAAS file {path}: {error}"))?;
             let text = text::decode(&bytes).ok_or_else(|| format!("the JAAS file {path} is not UTF-8"))?;
-            if Jaas::parse(&text).is_ok_and(|jaas| jaas.has_placeholder()) {
-                // no error, since the value may be in the section of a server
+            if Jaas::parse(&text).is_ok_and(|jaas| jaas.has_placeholder(None)) {
                 output::problem(format!(
                     "the JAAS file {path} has a value with ${{…}}, which is used as it stands: Java's system \
                      properties are not supported"

@@ -3,7 +3,7 @@
 
 use clap::Args;
 use milena_config::{
-    EnvironmentSettings, Origin, ServerConfig, Setting, directories_of, parse_set, read_properties,
+    FirstStart, NodeSettings, Origin, ServerConfig, Setting, directories_of, parse_set, read_properties,
     resolve_providers,
 };
 
@@ -18,7 +18,7 @@ pub struct Configuration {
     #[arg(long, value_name = "DIR")]
     data: Option<String>,
     /// A server.properties file
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, short = 'c', value_name = "FILE")]
     config: Option<String>,
     /// A setting as in the file; may be given several times
     #[arg(long = "set", value_name = "KEY=VALUE")]
@@ -29,8 +29,8 @@ pub struct Configuration {
 pub struct Configured {
     /// The configuration.
     pub node: ServerConfig,
-    /// The environment variable with the id for a new cluster, and the id.
-    pub cluster_id: Option<(&'static str, String)>,
+    /// What the environment says about formatting.
+    pub first_start: FirstStart,
 }
 
 impl Configuration {
@@ -46,27 +46,22 @@ impl Configuration {
         };
         let flags = self.flags(flags)?;
         let without = [file.clone(), flags.clone()].concat();
-        let mut environment = EnvironmentSettings::new(sources::variables());
-        environment.listen_as_advertised(&without);
-        let resolved =
-            |settings| resolve_providers(settings, &LocalSources).map_err(|error| error.to_string());
-        let settings = resolved([file, environment.settings, flags].concat())?;
+        let from_all = NodeSettings::new(file, sources::variables(), flags, &LocalSources);
+        let NodeSettings { settings, warnings: of_variables, first_start } =
+            from_all.map_err(|error| error.to_string())?;
         if settings.iter().any(|setting| setting.told_of_variable().is_some()) {
-            keep_data(&resolved(without)?, &settings)?;
+            let without = resolve_providers(without, &LocalSources).map_err(|error| error.to_string())?;
+            keep_data(&without, &settings)?;
         }
         let told = told(&settings);
         let (node, warnings) = ServerConfig::new(settings).map_err(|error| error.to_string())?;
-        for warning in warnings {
+        for warning in warnings.iter().chain(&of_variables) {
             tracing::warn!("{warning}");
-        }
-        if !environment.unknown.is_empty() {
-            let names = environment.unknown.join(", ");
-            tracing::warn!("ignored environment variables whose names look like broker settings: {names}");
         }
         for line in told {
             output::line(format_args!("milena: {line}"));
         }
-        Ok(Configured { node, cluster_id: environment.cluster_id })
+        Ok(Configured { node, first_start })
     }
 
     fn flags(&self, more: impl IntoIterator<Item = Setting>) -> Result<Vec<Setting>, Problem> {

@@ -3,11 +3,13 @@
 
 use clap::Args;
 use milena::{Format, FormatOutcome, Formatted, Formatting, InitialController};
+use milena_config::{FirstStart, ServerConfig};
 use milena_runtime::Runtime;
+use milena_security::sasl::{AddScram, ScramMechanism};
 use milena_types::Uuid;
 
 use super::Problem;
-use super::configuration::Configuration;
+use super::configuration::{Configuration, Configured};
 use crate::output;
 
 /// Formats a node's directories for a cluster. A single node does not need this, because `milena serve` does
@@ -37,13 +39,13 @@ pub struct FormatNode {
     #[arg(long, short = 't', value_name = "ID")]
     cluster_id: String,
     /// This controller is the first and only voter
-    #[arg(long, group = "first")]
+    #[arg(long, short = 's', group = "first")]
     standalone: bool,
     /// The initial voters: ID@HOST:PORT:DIRECTORY-ID, separated by commas; the same for all of them
-    #[arg(long, group = "first", value_name = "VOTERS", value_delimiter = ',')]
+    #[arg(long, short = 'I', group = "first", value_name = "VOTERS", value_delimiter = ',')]
     initial_controllers: Vec<InitialController>,
     /// This node joins an existing quorum
-    #[arg(long, group = "first")]
+    #[arg(long, short = 'N', group = "first")]
     no_initial_controllers: bool,
     /// Start the cluster with the features of this Kafka release (4.0 to 4.4, the default), so that its
     /// brokers can join
@@ -64,7 +66,7 @@ pub struct FormatNode {
 
 /// Formats the directories.
 pub async fn run(runtime: &Runtime, asked: FormatNode) -> Result<(), Problem> {
-    let config = asked.configuration.read(None)?.node;
+    let Configured { node: config, first_start } = asked.configuration.read(None)?;
     let how = match (asked.standalone, asked.no_initial_controllers) {
         (true, _) => Format::Standalone,
         (_, true) => Format::NoInitialControllers,
@@ -74,7 +76,10 @@ pub async fn run(runtime: &Runtime, asked: FormatNode) -> Result<(), Problem> {
     let users = asked.add_scram.iter().zip(1..).map(|(text, number)| {
         text.parse().map_err(|reason| format!("--add-scram number {number}: {reason}"))
     });
-    let users = users.collect::<Result<_, _>>()?;
+    let users = match asked.add_scram.is_empty() {
+        true => users_of(&first_start)?,
+        false => users.collect::<Result<_, _>>()?,
+    };
     let formatting = Formatting {
         cluster_id: asked.cluster_id,
         first: how,
@@ -105,6 +110,38 @@ pub async fn run(runtime: &Runtime, asked: FormatNode) -> Result<(), Problem> {
     Ok(())
 }
 
+/// Formats new directories before a start, if the environment names the cluster or its first users.
+pub async fn at_first_start(
+    runtime: &Runtime,
+    config: &ServerConfig,
+    asked: &FirstStart,
+) -> Result<(), Problem> {
+    let users = users_of(asked)?;
+    let (origin, cluster_id) = match &asked.cluster_id {
+        Some((variable, id)) => (format!("{variable}={id}"), id.clone()),
+        None if config.quorum.is_own && !users.is_empty() => ("a new cluster".to_owned(), random_id(runtime)),
+        None => return Ok(()),
+    };
+
+    let mut voters = Vec::new();
+    for text in asked.initial_controllers.iter().flat_map(|list| list.split(',')) {
+        voters.push(text.trim().parse().map_err(|reason| format!("KAFKA_INITIAL_CONTROLLERS: {reason}"))?);
+    }
+
+    let formatted = milena::format_new(runtime, config, &cluster_id, voters, users).await;
+    formatted.map_err(|error| format!("{origin}: {error}"))
+}
+
+/// The SCRAM users that the environment names.
+fn users_of(first_start: &FirstStart) -> Result<Vec<AddScram>, Problem> {
+    let mut users = Vec::new();
+    for user in &first_start.scram_users {
+        let mechanism = ScramMechanism::from_name(user.mechanism).expect("the users are for SCRAM");
+        users.push(AddScram::new(mechanism, &user.name, user.password.expose())?);
+    }
+    Ok(users)
+}
+
 /// The initial feature levels; empty if no option sets any.
 fn levels(release: Option<&str>, features: &[String]) -> Result<Vec<(String, i16)>, Problem> {
     let mut levels = match release {
@@ -129,11 +166,15 @@ fn levels(release: Option<&str>, features: &[String]) -> Result<Vec<(String, i16
 
 /// Prints a random id.
 pub fn random_uuid(runtime: &Runtime) {
+    output::line(random_id(runtime));
+    output::flush();
+}
+
+fn random_id(runtime: &Runtime) -> String {
     // like Kafka's tools, skip ids with a leading dash, because they look like flags
     let id = std::iter::repeat_with(|| {
         Uuid::from_entropy(runtime.entropy.next_u64(), runtime.entropy.next_u64()).to_string()
     })
     .find(|id| !id.starts_with('-'));
-    output::line(id.expect("most ids have no leading dash"));
-    output::flush();
+    id.expect("most ids have no leading dash")
 }

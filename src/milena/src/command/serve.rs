@@ -39,7 +39,7 @@ pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
         value: format!("PLAINTEXT://{value}"),
         origin: Origin::CommandLine,
     };
-    let Configured { node: config, cluster_id } = serve.configuration.read(serve.listen.map(flag))?;
+    let Configured { node: config, first_start } = serve.configuration.read(serve.listen.map(flag))?;
     crate::logging::audit_to(config.security.audit_log.as_deref())?;
     // the examples would fail without a login
     let shows_examples = config.roles.broker && !milena::services::is_secured(&config);
@@ -47,16 +47,13 @@ pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
     let mut signals = host.shutdown_signal().map_err(|error| format!("cannot wait for signals: {error}"))?;
     let runtime = host.runtime();
     let mut companions = Companions::of(&runtime, &config).await?;
-    if let Some((variable, id)) = &cluster_id {
-        let formatted = milena::format_new(&runtime, &config, id).await;
-        formatted.map_err(|error| format!("{variable}={id}: {error}"))?;
-    }
+    super::format::at_first_start(&runtime, &config, &first_start).await?;
     let id_from = config.settings.origin("node.id").variable().map(str::to_owned);
     let node = select! {
         started = Node::start(&runtime, config) => started.map_err(|error| explain(&error, id_from))?,
         _ = signals.next() => return Ok(()),
     };
-    if let Some((variable, id)) = cluster_id.filter(|(_, id)| id != node.cluster_id()) {
+    if let Some((variable, id)) = first_start.cluster_id.filter(|(_, id)| id != node.cluster_id()) {
         tracing::warn!(
             "{variable}={id} is ignored: this node already belongs to cluster {}",
             node.cluster_id()

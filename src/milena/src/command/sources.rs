@@ -23,12 +23,10 @@ impl ConfigSources for LocalSources {
     }
 }
 
-/// All environment variables with valid text.
+/// All environment variables. Bytes that are not UTF-8 become replacement characters.
 pub fn variables() -> Vec<(String, String)> {
-    let text = |(name, value): (std::ffi::OsString, std::ffi::OsString)| {
-        Some((name.into_string().ok()?, value.into_string().ok()?))
-    };
-    std::env::vars_os().filter_map(text).collect()
+    let text = |bytes: std::ffi::OsString| bytes.to_string_lossy().into_owned();
+    std::env::vars_os().map(|(name, value)| (text(name), text(value))).collect()
 }
 
 /// The bytes of a file.

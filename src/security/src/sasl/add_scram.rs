@@ -30,6 +30,20 @@ enum Password {
 }
 
 impl AddScram {
+    /// The user `name` with this password, a random salt and the default iterations.
+    pub fn new(mechanism: ScramMechanism, name: &str, password: &str) -> Result<AddScram, String> {
+        if !(1..=MAX_BYTES).contains(&name.len()) || password.is_empty() {
+            return Err("a user needs a name of at most 1024 bytes, and a password".to_owned());
+        }
+        Ok(AddScram {
+            mechanism,
+            name: name.to_owned(),
+            salt: None,
+            iterations: ScramMechanism::MIN_ITERATIONS,
+            password: Password::Clear(password.to_owned()),
+        })
+    }
+
     /// The bootstrap record. Calls `random` if the argument has no salt.
     pub fn to_record(&self, random: impl FnMut() -> u64) -> UserScramCredentialRecord {
         let salt = self.salt.clone().map_or_else(|| new_salt(random), Into::into);

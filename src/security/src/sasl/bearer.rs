@@ -96,7 +96,8 @@ impl Validator {
         }
         let expects_signatures = settings.is_class(SERVER_HANDLER, VALIDATOR_HANDLER)
             || settings.is_class(JWT_VALIDATOR, "BrokerJwtValidator")
-            || settings.value("sasl.oauthbearer.expected.issuer").is_some();
+            || settings.value("sasl.oauthbearer.expected.issuer").is_some()
+            || settings.value("sasl.oauthbearer.expected.audience").is_some();
         if expects_signatures && !settings.is_class(SERVER_HANDLER, UNSECURED_VALIDATOR_HANDLER) {
             return Err(settings.error(&format!("signatures cannot be checked without {KEY_SET_URL}")));
         }

@@ -6,6 +6,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use super::settings::Side;
+
 /// The longest text.
 const MAX_BYTES: usize = 1 << 20;
 const FLAGS: [&str; 4] = ["required", "requisite", "sufficient", "optional"];
@@ -71,9 +73,11 @@ impl Jaas {
         }
     }
 
-    /// Whether a value refers to a Java system property, which Java would substitute in a file.
-    pub fn has_placeholder(&self) -> bool {
-        let mut values = self.modules.iter().flat_map(|module| module.options.values());
+    /// Whether a value refers to a Java system property, which Java would substitute in a file. Only the section of
+    /// `listener` counts, or that of clients for `None`.
+    pub fn has_placeholder(&self, listener: Option<&str>) -> bool {
+        let modules = self.clone().into_modules(&listener.map_or(Side::Client, Side::Listener).sections());
+        let mut values = modules.iter().flat_map(|module| module.options.values());
         values.any(|value| value.split_once("${").is_some_and(|(_, rest)| rest.contains('}')))
     }
 

@@ -50,6 +50,18 @@ pub(super) enum Side<'a> {
     Listener(&'a str),
 }
 
+impl Side<'_> {
+    /// The sections of a JAAS file that this side reads. The first that exists counts.
+    pub fn sections(self) -> Vec<String> {
+        match self {
+            Side::Client => vec!["KafkaClient".to_owned()],
+            Side::Listener(name) => {
+                vec![format!("{}.KafkaServer", name.to_lowercase()), "KafkaServer".to_owned()]
+            }
+        }
+    }
+}
+
 pub(super) struct Settings<'a> {
     pub mechanism: Mechanism,
     side: Side<'a>,
@@ -88,12 +100,7 @@ impl<'a> Settings<'a> {
         let Some(text) = self.value("sasl.jaas.config") else { return Ok(None) };
         let jaas = Jaas::parse(text)
             .map_err(|error| self.error(&format!("sasl.jaas.config is not valid: {error}")))?;
-        let modules = jaas.into_modules(&match self.side {
-            Side::Client => vec!["KafkaClient".to_owned()],
-            Side::Listener(name) => {
-                vec![format!("{}.KafkaServer", name.to_lowercase()), "KafkaServer".to_owned()]
-            }
-        });
+        let modules = jaas.into_modules(&self.side.sections());
         let wanted = self.mechanism.login_module();
         let is = |module: &Module, name: &str| kafka_class(&module.class) == name;
         // in Kafka, the modules for PLAIN and SCRAM both only hand over `username` and `password`

@@ -1,0 +1,279 @@
+//! Bitnami's variables for users and passwords. They become JAAS entries, and the SCRAM users of a new cluster.
+//!
+//! Clients' users are valid on all broker listeners. The listeners between brokers and to controllers each have
+//! one user with which the nodes log in.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{DEFAULT, Image, MECHANISMS};
+use crate::environment::java_options::JAAS_FILE;
+use crate::environment::variables::{Variables, refuse};
+use crate::security::mechanism;
+use crate::{ConfigError, ScramUser, Secret};
+
+const ENABLED: &str = "sasl.enabled.mechanisms";
+const JAAS: &str = ".sasl.jaas.config";
+const DEFAULT_PASSWORD: &str = "bitnami";
+
+/// The variables for one kind of users.
+struct Role {
+    users: &'static str,
+    passwords: &'static str,
+    /// `passwords` as a key, to find misspellings.
+    passwords_key: &'static str,
+    default_user: &'static str,
+}
+
+const CLIENTS: Role = Role {
+    users: "KAFKA_CLIENT_USERS",
+    passwords: "KAFKA_CLIENT_PASSWORDS",
+    passwords_key: "client.passwords",
+    default_user: "user",
+};
+/// The names in earlier images.
+const OLD_CLIENTS: Role = Role {
+    users: "KAFKA_BROKER_USER",
+    passwords: "KAFKA_BROKER_PASSWORD",
+    passwords_key: "broker.password",
+    default_user: "user",
+};
+const BROKERS: Role = Role {
+    users: "KAFKA_INTER_BROKER_USER",
+    passwords: "KAFKA_INTER_BROKER_PASSWORD",
+    passwords_key: "inter.broker.password",
+    default_user: "user",
+};
+const CONTROLLERS: Role = Role {
+    users: "KAFKA_CONTROLLER_USER",
+    passwords: "KAFKA_CONTROLLER_PASSWORD",
+    passwords_key: "controller.password",
+    default_user: "controller_user",
+};
+
+impl Role {
+    fn is_set(&self, variables: &Variables<'_>) -> bool {
+        variables.has(self.users) || variables.has(self.passwords)
+    }
+}
+
+/// Whether one of the image's variables for users is set. The old names are too common to tell.
+pub(super) fn is_asked_for(variables: &Variables<'_>) -> bool {
+    [CLIENTS, BROKERS, CONTROLLERS].iter().any(|role| role.is_set(variables))
+}
+
+#[derive(Clone)]
+struct User {
+    name: String,
+    password: String,
+    /// The variable for the password.
+    variable: &'static str,
+}
+
+impl User {
+    fn has_default_password(&self) -> bool {
+        self.password == DEFAULT_PASSWORD
+    }
+}
+
+/// The users of one listener.
+struct Logins {
+    /// Those who may log in, by name.
+    admitted: BTreeMap<String, User>,
+    /// The user with which this node logs in to others.
+    own: Option<User>,
+}
+
+impl Image<'_, '_> {
+    /// Returns the SCRAM users of a new cluster.
+    pub(super) fn configure_sasl(
+        &mut self,
+        warnings: &mut Vec<String>,
+    ) -> Result<Vec<ScramUser>, ConfigError> {
+        self.set_mechanisms()?;
+
+        // Everybody knows the default password. It never stands in for logins that the operator has configured,
+        // even if the listener or the mechanism in their key is misspelt.
+        let network = self.network;
+        let entries = self.layers.all().map(|setting| &setting.key).filter(|key| key.ends_with(JAAS));
+        let entries: Vec<String> = entries.cloned().collect();
+        let is_of = |key: &str, listener: &str| key.starts_with(&prefix(listener));
+        let has_stray_entry =
+            entries.iter().any(|key| !network.protocols().any(|(name, _)| is_of(key, name)));
+        let has_other_logins = has_stray_entry || self.layers.value(JAAS_FILE).is_some();
+
+        let mut scram_users = BTreeMap::new();
+        let mut left_at_default = BTreeSet::new();
+        for (listener, _) in network.protocols().filter(|(_, protocol)| protocol.uses_sasl()) {
+            let allows_default = !has_other_logins && !entries.iter().any(|key| is_of(key, listener));
+            let logins = self.logins(listener, allows_default)?;
+            let Some(first) = logins.admitted.values().next() else { continue };
+            let origin = if first.has_default_password() { DEFAULT } else { first.variable };
+
+            for mechanism in self.mechanisms(listener) {
+                let key = format!("{}{}{JAAS}", prefix(listener), mechanism.to_ascii_lowercase());
+                self.layers.set_default(&key, &jaas_entry(mechanism, &logins), origin);
+
+                let users = logins.admitted.values();
+                let with_default = users.clone().filter(|user| user.has_default_password());
+                left_at_default.extend(with_default.map(|user| (user.variable, user.name.clone())));
+
+                // SCRAM users are the same on all listeners, so the logins of nodes must not be overwritten.
+                for user in users.filter(|_| mechanism != "PLAIN") {
+                    let is_own = logins.own.as_ref().is_some_and(|own| own.name == user.name);
+                    let key = (mechanism, user.name.clone());
+                    if is_own || !scram_users.contains_key(&key) {
+                        scram_users.insert(key, user.password.clone());
+                    }
+                }
+            }
+        }
+
+        for (variable, name) in left_at_default {
+            warnings.push(format!(
+                "anybody can log in as `{name}` with the default password of Bitnami's image: set {variable}"
+            ));
+        }
+
+        let mut users = Vec::new();
+        for ((mechanism, name), password) in scram_users {
+            users.push(ScramUser { mechanism, name, password: Secret::new(password) });
+        }
+        Ok(users)
+    }
+
+    fn set_mechanisms(&mut self) -> Result<(), ConfigError> {
+        const VARIABLE: &str = "KAFKA_CFG_SASL_ENABLED_MECHANISMS";
+        if self.variables.has(&format!("{VARIABLE}_FILE")) {
+            let mechanisms = self.variables.read(VARIABLE)?.unwrap_or_default();
+            self.layers.set_over_variables(ENABLED, &mechanisms, VARIABLE);
+        }
+        self.layers.set_default(ENABLED, MECHANISMS, DEFAULT);
+
+        let Some(only) = self.layers.value("sasl.mechanism.controller.protocol").map(str::to_owned) else {
+            return Ok(());
+        };
+        for (listener, protocol) in self.network.protocols() {
+            if protocol.uses_sasl() && self.is_of_controllers(listener) {
+                self.layers.set_default(&format!("{}{ENABLED}", prefix(listener)), &only, DEFAULT);
+            }
+        }
+        Ok(())
+    }
+
+    fn is_of_controllers(&self, listener: &str) -> bool {
+        self.network.controller_names.iter().any(|name| name == listener)
+    }
+
+    /// The listener's mechanisms that have passwords. Unknown names are refused with the other settings.
+    fn mechanisms(&self, listener: &str) -> Vec<&'static str> {
+        let own = self.layers.value(&format!("{}{ENABLED}", prefix(listener)));
+        let names = own.or(self.layers.value(ENABLED)).unwrap_or_default().split(',');
+        names.filter_map(|name| mechanism(name.trim()).ok()).filter(|name| *name != "OAUTHBEARER").collect()
+    }
+
+    fn logins(&mut self, listener: &str, allows_default: bool) -> Result<Logins, ConfigError> {
+        let mut users = Vec::new();
+        let mut own = None;
+        if self.is_of_controllers(listener) {
+            own = self.node_user(&CONTROLLERS, allows_default)?;
+        } else {
+            users = self.client_users(allows_default)?;
+            if listener == self.network.inter_broker {
+                own = self.node_user(&BROKERS, allows_default)?;
+            }
+        }
+
+        let mut admitted: BTreeMap<String, User> =
+            users.into_iter().map(|user| (user.name.clone(), user)).collect();
+        if let Some(own) = &mut own {
+            // Clients and brokers have the same default name. The default password must not replace a chosen one.
+            if let Some(client) = admitted.get(&own.name).filter(|_| own.has_default_password()) {
+                *own = client.clone();
+            }
+            admitted.insert(own.name.clone(), own.clone());
+        }
+        Ok(Logins { admitted, own })
+    }
+
+    fn client_users(&mut self, allows_default: bool) -> Result<Vec<User>, ConfigError> {
+        let has_old_names = !CLIENTS.is_set(self.variables) && OLD_CLIENTS.is_set(self.variables);
+        let role = if has_old_names { OLD_CLIENTS } else { CLIENTS };
+        let Some((names, passwords)) = self.read_role(&role, allows_default)? else { return Ok(Vec::new()) };
+
+        let names = items(&names);
+        let passwords = items(&passwords);
+        if names.len() != passwords.len() || names.is_empty() {
+            let sentence = format!(
+                "it must have one password for each user in {}; commas, semicolons and blanks separate them",
+                role.users
+            );
+            return Err(refuse(role.passwords, &sentence));
+        }
+
+        let mut users = Vec::new();
+        for (name, password) in names.into_iter().zip(passwords) {
+            users.push(User { name, password, variable: role.passwords });
+        }
+        Ok(users)
+    }
+
+    fn node_user(&mut self, role: &Role, allows_default: bool) -> Result<Option<User>, ConfigError> {
+        let login = self.read_role(role, allows_default)?;
+        Ok(login.map(|(name, password)| User { name, password, variable: role.passwords }))
+    }
+
+    /// The values of the role's two variables, or their defaults.
+    fn read_role(
+        &mut self,
+        role: &Role,
+        allows_default: bool,
+    ) -> Result<Option<(String, String)>, ConfigError> {
+        let users = self.variables.read(role.users)?.unwrap_or_else(|| role.default_user.to_owned());
+        let passwords = self.variables.read(role.passwords)?;
+
+        // The image exports its defaults, so they are no choice of the operator even if they are set.
+        let is_default =
+            passwords.as_deref().is_none_or(|text| text == DEFAULT_PASSWORD && users == role.default_user);
+        if is_default && !allows_default {
+            return Ok(None);
+        }
+        if let Some(passwords) = passwords {
+            return Ok(Some((users, passwords)));
+        }
+
+        // A secret that was not filled in, or that is under a wrong name, must not become the default password.
+        if self.variables.all().contains_key(role.passwords) {
+            return Err(refuse(role.passwords, "it is empty"));
+        }
+        self.refuse_misspelt(role.passwords, role.passwords_key)?;
+        Ok(Some((users, DEFAULT_PASSWORD.to_owned())))
+    }
+}
+
+fn prefix(listener: &str) -> String {
+    format!("listener.name.{}.", listener.to_ascii_lowercase())
+}
+
+fn items(list: &str) -> Vec<String> {
+    let is_separator = |c: char| c == ',' || c == ';' || c.is_whitespace();
+    list.split(is_separator).filter(|item| !item.is_empty()).map(str::to_owned).collect()
+}
+
+fn jaas_entry(mechanism: &str, logins: &Logins) -> String {
+    let is_plain = mechanism == "PLAIN";
+    let module = if is_plain { "plain.PlainLoginModule" } else { "scram.ScramLoginModule" };
+    let mut entry = format!("org.apache.kafka.common.security.{module} required");
+
+    if let Some(own) = &logins.own {
+        entry += &format!(" username={} password={}", quoted(&own.name), quoted(&own.password));
+    }
+    for user in logins.admitted.values().filter(|_| is_plain) {
+        entry += &format!(" {}={}", quoted(&format!("user_{}", user.name)), quoted(&user.password));
+    }
+    entry + ";"
+}
+
+/// `text` as one word of JAAS, whatever characters it has.
+fn quoted(text: &str) -> String {
+    format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n"))
+}

@@ -1,0 +1,181 @@
+//! Security keys that no listener reads. Kafka ignores them all. Here the start fails if a listener is less
+//! protected because of it, and a key that is only left over gets a warning.
+
+use super::sasl::MECHANISMS;
+use super::source::Source;
+use super::{ClientAuth, ListenerSecuritySettings, SecurityConfig};
+use crate::network::{self, Network};
+use crate::{ConfigError, InvalidConfig, Origin, SecurityProtocol, Settings, keys};
+
+const CLIENT_AUTH: &str = "ssl.client.auth";
+const JAAS: &str = "sasl.jaas.config";
+const NEEDS_PREFIX: &str = "a node reads it only as listener.name.LISTENER.MECHANISM.sasl.jaas.config";
+
+/// Fails for a key whose protection is missing, and adds a warning for each other key without effect.
+pub(super) fn check(
+    config: &SecurityConfig,
+    settings: &Settings,
+    network: &Network,
+    warnings: &mut Vec<String>,
+) -> Result<(), ConfigError> {
+    let node = Node { config, settings, network };
+    let mut unused = node.unused_keys();
+    for (name, value, origin) in settings.of_listeners() {
+        unused.extend(node.unused_listener_key(name, value, origin));
+    }
+
+    for Unused { name, origin, reason, loses_protection } in unused {
+        if loses_protection {
+            let sentence = format!("`{name}` would have no effect, as {reason}; correct or remove it");
+            return Err(ConfigError::Invalid { origin, invalid: InvalidConfig::Conflict(sentence) });
+        }
+        warnings.push(format!("{origin}: `{name}` has no effect, as {reason}"));
+    }
+    Ok(())
+}
+
+/// A setting without effect.
+struct Unused {
+    name: String,
+    origin: Origin,
+    reason: String,
+    loses_protection: bool,
+}
+
+struct Node<'a> {
+    config: &'a SecurityConfig,
+    settings: &'a Settings,
+    network: &'a Network,
+}
+
+impl Node<'_> {
+    /// Among the keys without a prefix.
+    fn unused_keys(&self) -> Vec<Unused> {
+        let mut unused = Vec::new();
+        let mut add = |name: &str, reason: &str, loses_protection| {
+            let origin = self.settings.origin(name);
+            unused.push(Unused {
+                name: name.to_owned(),
+                origin,
+                reason: reason.to_owned(),
+                loses_protection,
+            });
+        };
+
+        if self.settings.get(JAAS).is_some() {
+            add(JAAS, NEEDS_PREFIX, false);
+        }
+        if self.settings.get("super.users").is_some() && self.config.authorizer.is_none() {
+            add("super.users", "authorizer.class.name is not set", false);
+        }
+
+        if self.settings.get(CLIENT_AUTH) == Some("required") {
+            let listeners = &self.config.listeners;
+            let skips = |(name, listener): (&String, &ListenerSecuritySettings)| {
+                let own = format!("listener.name.{}.{CLIENT_AUTH}", name.to_ascii_lowercase());
+                listener.protocol() == SecurityProtocol::SaslSsl && self.settings.of_listener(&own).is_none()
+            };
+            let applies = listeners.values().any(|listener| listener.protocol() == SecurityProtocol::Ssl);
+
+            if !self.network.uses_tls() {
+                // A controller may share its file with brokers that have TLS.
+                add(CLIENT_AUTH, "no listener uses TLS", self.is_broker() && !self.network.uses_sasl());
+            } else if !applies && listeners.iter().any(skips) {
+                add(
+                    CLIENT_AUTH,
+                    "a SASL_SSL listener reads only listener.name.LISTENER.ssl.client.auth",
+                    false,
+                );
+            }
+        }
+        unused
+    }
+
+    /// `None` if the setting `name`, which has the prefix of a listener, is read.
+    fn unused_listener_key(&self, name: &str, value: &str, origin: &Origin) -> Option<Unused> {
+        let (scope, key) = network::split_listener_key(name)?;
+        let key = key.name();
+        if key.starts_with("max.") {
+            return None;
+        }
+
+        let scope = scope.to_ascii_uppercase();
+        let (listener, mechanism) = match scope.rsplit_once('.') {
+            Some((listener, last)) if MECHANISMS.contains(&last) || last == "GSSAPI" => {
+                (listener, Some(last))
+            }
+            _ => (scope.as_str(), None),
+        };
+        let is_lacked_by = |listener: &str| self.lacks(listener, mechanism, key, value);
+        let takes_mechanism = key == "connections.max.reauth.ms"
+            || (key.starts_with("sasl.") && key != "sasl.enabled.mechanisms");
+
+        let (reason, loses_protection) = match self.network.protocol_of(listener) {
+            None => {
+                let is_misspelt = !self.is_of_other_nodes(listener)
+                    && self.config.listeners.keys().any(|other| is_lacked_by(other));
+                (format!("`listeners` has no {listener}"), is_misspelt)
+            }
+            Some(protocol) if !uses(protocol, key) => {
+                (format!("{listener} is {}", protocol.name()), key == CLIENT_AUTH && value == "required")
+            }
+            Some(_) if name != name.to_ascii_lowercase() => {
+                ("its prefix is not in lower case".to_owned(), is_lacked_by(listener))
+            }
+            Some(_) if mechanism == Some("GSSAPI") => ("GSSAPI is not supported".to_owned(), false),
+            Some(_) if mechanism.is_some() && !takes_mechanism => {
+                ("its prefix must not name a mechanism".to_owned(), self.lacks(listener, None, key, value))
+            }
+            Some(_) if key == JAAS && mechanism.is_none() => (NEEDS_PREFIX.to_owned(), false),
+            Some(_) => return None,
+        };
+        Some(Unused { name: name.to_owned(), origin: origin.clone(), reason, loses_protection })
+    }
+
+    /// Whether the listener `name` would use `key=value`, and has neither this value nor one of its own.
+    fn lacks(&self, name: &str, mechanism: Option<&str>, key: &str, value: &str) -> bool {
+        let Some(listener) = self.config.listeners.get(name) else { return false };
+        // The content of a store decides its type.
+        let matters = keys::security_key(key).is_some() && !key.ends_with("store.type");
+        if !matters || !uses(listener.protocol(), key) {
+            return false;
+        }
+        if key == CLIENT_AUTH {
+            let requires = listener.tls.as_ref().is_some_and(|tls| tls.client_auth == ClientAuth::Required);
+            return value == "required" && !requires;
+        }
+
+        let lacks_under = |prefixes: &[String]| {
+            let source = Source::Node(self.settings, prefixes);
+            source.find_prefixed(key).is_none() && source.text(key).unwrap_or_default() != value
+        };
+        let own = format!("listener.name.{}.", name.to_ascii_lowercase());
+        if !key.starts_with("sasl.") && mechanism.is_none() {
+            return lacks_under(&[own]);
+        }
+        let mut enabled = listener.sasl.iter().map(|sasl| sasl.mechanism.as_str());
+        enabled.any(|enabled| {
+            let of_mechanism = format!("{own}{}.", enabled.to_ascii_lowercase());
+            mechanism.is_none_or(|meant| meant == enabled) && lacks_under(&[of_mechanism, own.clone()])
+        })
+    }
+
+    /// Nodes that share a file have the listeners of all in the map. Names such as `SSL` are in most maps, and a
+    /// broker's key with such a prefix may have the protocol in place of the listener.
+    fn is_of_other_nodes(&self, listener: &str) -> bool {
+        let is_protocol = SecurityProtocol::from_name(listener).is_some();
+        self.network.mapped_names.iter().any(|name| name == listener) && !(is_protocol && self.is_broker())
+    }
+
+    fn is_broker(&self) -> bool {
+        self.network.listeners.iter().any(|listener| !self.network.controller_names.contains(&listener.name))
+    }
+}
+
+fn uses(protocol: SecurityProtocol, key: &str) -> bool {
+    match key {
+        "principal.builder.class" => protocol != SecurityProtocol::Plaintext,
+        _ if key.starts_with("ssl.") => protocol.uses_tls(),
+        _ => protocol.uses_sasl(),
+    }
+}
