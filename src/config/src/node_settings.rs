@@ -57,6 +57,8 @@ impl NodeSettings {
         let all = [file.as_slice(), environment.settings.as_slice(), flags.as_slice()].concat();
         let network = network_of(all, sources)?;
         environment.adapt_to(&network);
+        // A key with a corrected prefix may now be one of the file.
+        environment.keep_protection_of(&file);
 
         let mut layers = Layers { defaults: Vec::new(), file, variables: environment.settings, flags };
         let mut warnings = Vec::new();

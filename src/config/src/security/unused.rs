@@ -65,8 +65,10 @@ impl Node<'_> {
         if self.settings.get(JAAS).is_some() {
             add(JAAS, NEEDS_PREFIX, false);
         }
-        if self.settings.get("super.users").is_some() && self.config.authorizer.is_none() {
-            add("super.users", "authorizer.class.name is not set", false);
+        for key in ["allow.everyone.if.no.acl.found", "super.users"] {
+            if self.settings.get(key).is_some() && self.config.authorizer.is_none() {
+                add(key, "authorizer.class.name is not set", false);
+            }
         }
 
         if self.settings.get(CLIENT_AUTH) == Some("required") {
@@ -137,7 +139,7 @@ impl Node<'_> {
         let Some(listener) = self.config.listeners.get(name) else { return false };
         // The content of a store decides its type.
         let matters = keys::security_key(key).is_some() && !key.ends_with("store.type");
-        if !matters || !uses(listener.protocol(), key) {
+        if !matters || value.is_empty() || !uses(listener.protocol(), key) {
             return false;
         }
         if key == CLIENT_AUTH {
