@@ -1,11 +1,11 @@
 //! `milena format`: assigns the directories of a node to a cluster, and sets the initial voters, like
-//! kafka-storage.
+//! kafka-storage. `milena serve` does the same for a new node whose environment asks for it.
 
 use clap::Args;
-use milena::{Format, FormatOutcome, Formatted, Formatting, InitialController};
-use milena_config::{FirstStart, ServerConfig};
+use milena::{Format, FormatOutcome, Formatted, Formatting, InitialController, Node};
+use milena_config::{FirstStart, ScramUser, ServerConfig};
 use milena_runtime::Runtime;
-use milena_security::sasl::{AddScram, ScramMechanism};
+use milena_security::sasl::{AddScram, Credentials, ScramCredential, ScramMechanism};
 use milena_types::Uuid;
 
 use super::Problem;
@@ -130,6 +130,32 @@ pub async fn at_first_start(
 
     let formatted = milena::format_new(runtime, config, &cluster_id, voters, users).await;
     formatted.map_err(|error| format!("{origin}: {error}"))
+}
+
+/// Warns of what the environment asks for in vain, because the node was formatted earlier.
+pub fn warn_of_late_requests(node: &Node, asked: &FirstStart) {
+    if let Some((variable, id)) = asked.cluster_id.as_ref().filter(|(_, id)| id != node.cluster_id()) {
+        tracing::warn!(
+            "{variable}={id} is ignored: this node already belongs to cluster {}",
+            node.cluster_id()
+        );
+    }
+
+    let Some(broker) = node.broker() else { return };
+    let snapshot = broker.snapshot_now();
+    for ScramUser { mechanism: name_of_mechanism, name, password } in &asked.scram_users {
+        let mechanism = ScramMechanism::from_name(name_of_mechanism).expect("the users are for SCRAM");
+        let has_password = Credentials::scram(&snapshot.image, name, mechanism).is_some_and(|stored| {
+            let salt = stored.salt.clone();
+            stored == ScramCredential::from_password(mechanism, password.expose(), salt, stored.iterations)
+        });
+        if !has_password {
+            tracing::warn!(
+                "the password of `{name}` in the environment does not apply to {name_of_mechanism}, whose users were \
+                 stored when the cluster was formatted: change them with `milena user`"
+            );
+        }
+    }
 }
 
 /// The SCRAM users that the environment names.

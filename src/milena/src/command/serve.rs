@@ -53,12 +53,7 @@ pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
         started = Node::start(&runtime, config) => started.map_err(|error| explain(&error, id_from))?,
         _ = signals.next() => return Ok(()),
     };
-    if let Some((variable, id)) = first_start.cluster_id.filter(|(_, id)| id != node.cluster_id()) {
-        tracing::warn!(
-            "{variable}={id} is ignored: this node already belongs to cluster {}",
-            node.cluster_id()
-        );
-    }
+    super::format::warn_of_late_requests(&node, &first_start);
     companions.admit(&runtime, &node).await?;
     greet(&node, &data, shows_examples);
     select! {
