@@ -2,7 +2,11 @@
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
 
+#[path = "configuration/spoilt.rs"]
+mod spoilt;
 mod support;
+#[path = "configuration/variables.rs"]
+mod variables;
 
 use std::fs;
 use std::io::Write;
