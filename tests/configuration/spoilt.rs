@@ -291,6 +291,10 @@ fn file_beside(key: &str) -> String {
         }
     }
 
+    // A listener that asks for no certificates does not read its trust store.
+    if key.ends_with("ssl.truststore.location") {
+        settings.insert("listener.name.outer_tls.ssl.client.auth".to_owned(), "required");
+    }
     if key == "security.inter.broker.protocol" {
         settings.remove("inter.broker.listener.name");
         settings.remove("listener.security.protocol.map");

@@ -95,7 +95,7 @@ impl Container {
 
     /// Whether a client with these settings is served. `false` means that the node has refused it.
     fn serves(&self, settings: &str) -> bool {
-        self.write("client.properties", &settings.replace(' ', "\n"));
+        self.write("client.properties", &settings.replace('\\', "\\\\").replace(' ', "\n"));
         let address = format!("127.0.0.1:{}", self.port);
         let mut list = milena(&["topic", "list", "-b", &address, "--command-config", "client.properties"]);
         let output = list.current_dir(self.folder()).output().unwrap();
