@@ -3,6 +3,8 @@
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
 
+#[path = "security/stores.rs"]
+mod stores;
 mod support;
 
 use std::fs;

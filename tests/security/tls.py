@@ -101,7 +101,7 @@ def check_start(binary, directory, ca, expired):
     tls = ["listeners=SSL://127.0.0.1:0", f"ssl.keystore.password={PASSWORD}"]
     for settings, reason in [
         ([*tls, f"ssl.keystore.location={expired.p12}"], "CN=expired expired on"),
-        ([*tls, f"ssl.keystore.location={KEYTOOL}/ec.jks"], "keytool -importkeystore"),
+        ([*tls, f"ssl.keystore.location={KEYTOOL}/ec.jks"], "cannot be decrypted with ssl.keystore.password"),
         ([*tls, f"ssl.keystore.location={KEYTOOL}/ec.p12"], "cannot be decrypted with ssl.keystore.password"),
         ([*tls, f"ssl.keystore.location={ca.certificate}"], "has no private key"),
         (["listeners=SASL_PLAINTEXT://127.0.0.1:0"], "GSSAPI, is not supported"),

@@ -161,7 +161,7 @@ impl Port {
         let Some(tls) = &self.protection.tls else { return Some(connection) };
         let (peer, timeout) = (connection.peer, self.config.timeout.min(HANDSHAKE_TIMEOUT));
         let accepted = self.runtime.timeout(timeout, tls.accept(connection)).await.ok()?;
-        accepted.inspect_err(|error| tracing::debug!("no TLS with the HTTP client at {peer}: {error}")).ok()
+        accepted.inspect_err(|error| tls.log_failure(peer, error)).ok()
     }
 
     async fn serve(self: Arc<Self>, mut stream: Stream, is_admitted: bool) {

@@ -2,9 +2,11 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use milena_config::TlsSettings;
-use milena_runtime::{Connection, Runtime};
+use milena_runtime::{Connection, Runtime, Shared};
+use milena_types::Instant;
 use rustls::{ServerConfig, ServerConnection};
 
 use crate::configs::Peers;
@@ -13,6 +15,9 @@ use crate::mapping::MappingRules;
 use crate::reloading::Reloading;
 use crate::{HandshakeError, TlsError};
 
+/// The least time between two warnings about refused handshakes: anyone who reaches the port can cause them.
+const WARNING_PAUSE: Duration = Duration::from_secs(1);
+
 /// Encrypts accepted connections. Clones share the stores.
 #[derive(Clone)]
 pub struct TlsAcceptor {
@@ -20,6 +25,7 @@ pub struct TlsAcceptor {
     stores: Arc<Reloading<ServerConfig>>,
     rules: Arc<MappingRules>,
     alpn: Arc<[Vec<u8>]>,
+    next_warning: Shared<Instant>,
 }
 
 impl TlsAcceptor {
@@ -42,7 +48,13 @@ impl TlsAcceptor {
         let rules = Arc::new(MappingRules::parse(&settings.principal_mapping_rules)?);
         let stores = Arc::new(Reloading::new(settings, peers));
         stores.config(runtime).await?;
-        Ok(TlsAcceptor { runtime: runtime.clone(), stores, rules, alpn: Arc::new([]) })
+        Ok(TlsAcceptor {
+            runtime: runtime.clone(),
+            stores,
+            rules,
+            alpn: Arc::new([]),
+            next_warning: runtime.shared(Instant(0)),
+        })
     }
 
     /// An acceptor with the same stores that offers these application protocols, the preferred one first.
@@ -59,6 +71,19 @@ impl TlsAcceptor {
             Arc::make_mut(&mut config).alpn_protocols = self.alpn.to_vec();
         }
         handshake(&self.runtime, ServerConnection::new(config)?.into(), connection).await
+    }
+
+    /// Logs why the handshake with `client` failed, for a server that has no audit log. A refusal is a warning, at most
+    /// one a second; everything else is for debugging.
+    pub fn log_failure(&self, client: impl fmt::Display, error: &HandshakeError) {
+        let now = self.runtime.clock.now();
+        let is_refusal = matches!(error, HandshakeError::Refused(_));
+        if is_refusal && self.next_warning.with_now(|next| *next <= now) {
+            self.next_warning.with_now(|next| *next = now.after(WARNING_PAUSE));
+            tracing::warn!("no TLS with the client at {client}: {error}");
+        } else {
+            tracing::debug!("no TLS with the client at {client}: {error}");
+        }
     }
 
     /// The user name that `ssl.principal.mapping.rules` gives to `distinguished_name`. Fails if no rule applies.

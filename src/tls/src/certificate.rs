@@ -1,5 +1,6 @@
-//! The facts in one X.509 certificate of any version.
+//! The facts in one X.509 certificate of any version, and the checks that need no other certificate.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use rustls::pki_types::{SignatureVerificationAlgorithm, UnixTime};
@@ -9,7 +10,8 @@ use x509_parser::extensions::{GeneralName, ParsedExtension};
 use x509_parser::public_key::PublicKey;
 use x509_parser::x509::X509Version;
 
-use crate::names::{self, HostName};
+use crate::names::{self, CanonicalName, HostName};
+use crate::signature::KeyKind;
 use crate::{TlsError, der};
 
 /// The side of a connection that shows a certificate.
@@ -21,13 +23,20 @@ pub(crate) enum Purpose {
 
 pub(crate) struct Certificate<'a> {
     pub(crate) der: &'a [u8],
-    x509: X509Certificate<'a>,
+    pub(crate) x509: X509Certificate<'a>,
+    pub(crate) canonical_subject: CanonicalName,
+    pub(crate) canonical_issuer: CanonicalName,
 }
 
 impl<'a> Certificate<'a> {
     pub(crate) fn parse(der: &'a [u8]) -> Result<Certificate<'a>, TlsError> {
         match X509Certificate::from_der(der) {
-            Ok(([], x509)) => Ok(Certificate { der, x509 }),
+            Ok(([], x509)) => Ok(Certificate {
+                der,
+                canonical_subject: CanonicalName::new(x509.subject()),
+                canonical_issuer: CanonicalName::new(x509.issuer()),
+                x509,
+            }),
             _ => Err(TlsError("a certificate cannot be parsed".into())),
         }
     }
@@ -53,7 +62,16 @@ impl<'a> Certificate<'a> {
 
     /// Whether `other` has the name of this certificate's issuer.
     pub(crate) fn names_issuer(&self, other: &Certificate<'_>) -> bool {
-        self.x509.issuer().as_raw() == other.x509.subject().as_raw()
+        self.canonical_issuer == other.canonical_subject
+    }
+
+    /// Whether subject and issuer are the same: in a root, or in a CA that certifies its own new key.
+    pub(crate) fn is_self_issued(&self) -> bool {
+        self.names_issuer(self)
+    }
+
+    pub(crate) fn key_kind(&self) -> KeyKind {
+        KeyKind::of(self.x509.public_key())
     }
 
     pub(crate) fn public_key(&self) -> &[u8] {
@@ -75,43 +93,59 @@ impl<'a> Certificate<'a> {
         }
     }
 
-    pub(crate) fn is_version_1(&self) -> bool {
-        self.x509.version() == X509Version::V1
+    /// Checks that this certificate of a trust store may sign others. If all might, a client whose own certificate is
+    /// trusted could give itself any name.
+    pub(crate) fn check_anchor(&self) -> Result<(), TlsError> {
+        // a root of version 1 cannot say that it is a CA
+        if self.x509.version() == X509Version::V1 && self.is_self_issued() {
+            return Ok(());
+        }
+        self.check_issuer(0)
     }
 
-    pub(crate) fn is_ca(&self) -> bool {
-        self.x509.is_ca()
+    /// Checks that this is a CA that may have `cas_below` other CAs between itself and a leaf.
+    pub(crate) fn check_issuer(&self, cas_below: u32) -> Result<(), TlsError> {
+        let constraints = self.x509.basic_constraints().ok().flatten();
+        let Some(constraints) = constraints.filter(|constraints| constraints.value.ca) else {
+            return Err(self.refuse("has signed another, but lacks basicConstraints=CA:TRUE"));
+        };
+        if let Some(most) = constraints.value.path_len_constraint.filter(|most| cas_below > *most) {
+            return Err(self.refuse(&format!("has more CAs below it than its pathlen of {most} allows")));
+        }
+        if !self.x509.key_usage().is_ok_and(|usage| usage.is_none_or(|usage| usage.value.key_cert_sign())) {
+            return Err(self.refuse("has signed another, but lacks keyCertSign in its key usage"));
+        }
+        Ok(())
     }
 
-    /// Whether this is a CA that may have `below` other CAs between itself and a leaf.
-    pub(crate) fn may_sign(&self, below: usize) -> bool {
-        let Ok(Some(constraints)) = self.x509.basic_constraints() else { return false };
-        let signs =
-            self.x509.key_usage().is_ok_and(|usage| usage.is_none_or(|usage| usage.value.key_cert_sign()));
-        let is_near = constraints.value.path_len_constraint.is_none_or(|most| below <= most as usize);
-        constraints.value.ca && signs && is_near
-    }
-
-    /// Whether it restricts names, or has another critical extension that [`crate::chain`] does not check.
-    pub(crate) fn has_restrictions(&self) -> bool {
-        self.x509.extensions().iter().any(|extension| match extension.parsed_extension() {
-            ParsedExtension::BasicConstraints(_)
-            | ParsedExtension::KeyUsage(_)
-            | ParsedExtension::ExtendedKeyUsage(_)
-            | ParsedExtension::SubjectAlternativeName(_) => false,
-            ParsedExtension::NameConstraints(_) | ParsedExtension::ParseError { .. } => true,
-            _ => extension.critical,
-        })
-    }
-
-    /// Whether this CA may sign only for some names.
-    pub(crate) fn constrains_names(&self) -> bool {
-        !matches!(self.x509.name_constraints(), Ok(None))
-    }
-
-    /// Whether it signs others when it is in a trust store. A root of version 1 cannot say that it is a CA.
-    pub(crate) fn is_anchor(&self) -> bool {
-        self.is_ca() || (self.is_version_1() && self.names_issuer(self))
+    /// Checks that [`crate::chain`] understands every extension that the issuer does not allow to be ignored.
+    pub(crate) fn check_extensions(&self) -> Result<(), TlsError> {
+        let mut seen = BTreeSet::new();
+        for extension in self.x509.extensions() {
+            let is_understood = matches!(
+                extension.parsed_extension(),
+                ParsedExtension::BasicConstraints(_)
+                    | ParsedExtension::CertificatePolicies(_)
+                    | ParsedExtension::ExtendedKeyUsage(_)
+                    | ParsedExtension::InhibitAnyPolicy(_)
+                    | ParsedExtension::KeyUsage(_)
+                    | ParsedExtension::NameConstraints(_)
+                    | ParsedExtension::PolicyConstraints(_)
+                    | ParsedExtension::PolicyMappings(_)
+                    | ParsedExtension::SubjectAlternativeName(_)
+            );
+            let id = || names::shown(&der::dotted(&extension.oid));
+            if extension.critical && !is_understood {
+                return Err(self.refuse(&format!(
+                    "has the critical extension {}, which is unsupported or invalid",
+                    id()
+                )));
+            }
+            if !seen.insert(extension.oid.as_bytes()) {
+                return Err(self.refuse(&format!("has the extension {} twice", id())));
+            }
+        }
+        Ok(())
     }
 
     pub(crate) fn check_validity(&self, now: UnixTime) -> Result<(), TlsError> {
@@ -126,17 +160,37 @@ impl<'a> Certificate<'a> {
         Ok(())
     }
 
+    /// Checks that a leaf may be used for `purpose`. Java does not ask this of its CAs.
     pub(crate) fn check_purpose(&self, purpose: Purpose) -> Result<(), TlsError> {
-        let (name, is_allowed) = match (self.x509.extended_key_usage(), purpose) {
-            (Ok(None), _) => return Ok(()),
-            (Ok(Some(usage)), Purpose::Server) => ("serverAuth", usage.value.server_auth || usage.value.any),
-            (Ok(Some(usage)), Purpose::Client) => ("clientAuth", usage.value.client_auth || usage.value.any),
-            (Err(_), _) => return Err(self.refuse("has an invalid extended key usage")),
+        let invalid = |_| self.refuse("has an invalid key usage");
+        let (usage_name, netscape_name) = match purpose {
+            Purpose::Server => ("serverAuth", "server"),
+            Purpose::Client => ("clientAuth", "client"),
         };
-        match is_allowed {
-            true => Ok(()),
-            false => Err(self.refuse(&format!("lacks {name} in its extended key usage"))),
+
+        if let Some(usage) = self.x509.extended_key_usage().map_err(invalid)? {
+            let is_listed =
+                if purpose == Purpose::Server { usage.value.server_auth } else { usage.value.client_auth };
+            if !is_listed && !usage.value.any {
+                return Err(self.refuse(&format!("lacks {usage_name} in its extended key usage")));
+            }
         }
+
+        // with every supported cipher suite, a side proves its key by signing
+        if self.x509.key_usage().map_err(invalid)?.is_some_and(|usage| !usage.value.digital_signature()) {
+            return Err(self.refuse("lacks digitalSignature in its key usage"));
+        }
+
+        for extension in self.x509.extensions() {
+            if let ParsedExtension::NSCertType(types) = extension.parsed_extension() {
+                let is_listed =
+                    if purpose == Purpose::Server { types.ssl_server() } else { types.ssl_client() };
+                if !is_listed {
+                    return Err(self.refuse(&format!("lacks {netscape_name} in its nsCertType")));
+                }
+            }
+        }
+        Ok(())
     }
 
     /// The DNS names and IP addresses among the subject's alternative names.
@@ -170,20 +224,5 @@ impl<'a> Certificate<'a> {
             kind == Some(algorithm.public_key_alg_id().as_ref())
                 && algorithm.verify_signature(self.public_key(), message, signature).is_ok()
         })
-    }
-
-    /// Whether `algorithm` is the one with which this certificate was signed.
-    pub(crate) fn is_signed_with(&self, algorithm: &dyn SignatureVerificationAlgorithm) -> bool {
-        der::element(self.der, 1) == Some(algorithm.signature_alg_id().as_ref())
-    }
-
-    pub(crate) fn is_signed_by(
-        &self,
-        issuer: &Certificate<'_>,
-        algorithms: &[&'static dyn SignatureVerificationAlgorithm],
-    ) -> bool {
-        let used = algorithms.iter().filter(|algorithm| self.is_signed_with(**algorithm));
-        self.names_issuer(issuer)
-            && issuer.has_signed(self.x509.tbs_certificate.as_ref(), &self.x509.signature_value.data, used)
     }
 }

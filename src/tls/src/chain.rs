@@ -1,50 +1,199 @@
-//! Follows a leaf to a trusted CA, for the two kinds of leaves that Java accepts and webpki does not: X.509 version
-//! 1, which `openssl x509 -req` wrote until OpenSSL 3.2, and a certificate that is marked as a CA. A chain with
-//! restrictions that are not checked here is refused.
+//! Finds a chain from a leaf to a trusted CA, and checks it as Java's PKIX validator does (RFC 5280, section 6).
+//!
+//! webpki, which comes with rustls, is made for the public web. It refuses much that the CAs of companies issue:
+//! critical policy extensions, extended key usages of CAs, leaves of version 1, names that differ only in encoding.
 
-use rustls::pki_types::{SignatureVerificationAlgorithm, UnixTime};
+use rustls::pki_types::UnixTime;
 
-use crate::TlsError;
-use crate::certificate::{Certificate, Purpose};
+use crate::certificate::Certificate;
+use crate::name_constraints::{self, NameConstraints};
+use crate::signature::{self, SignatureError};
+use crate::{TlsError, names, policies};
 
-/// The most CAs between a leaf and the trusted one.
-const DEPTH_MAX: usize = 5;
+/// The most signatures that one search checks. The other side chooses the certificates, and could make them sign
+/// each other in millions of orders.
+const SIGNATURES_MAX: usize = 100;
+/// The most comparisons of a name with a constraint in one search.
+const COMPARISONS_MAX: usize = 250_000;
 
-/// What a chain is made from and checked with.
+/// A depth-first search. A certificate may have several issuers: a CA that was renewed, or signed by two roots.
 pub(crate) struct Search<'a> {
-    pub(crate) anchors: &'a [Certificate<'a>],
-    pub(crate) intermediates: &'a [Certificate<'a>],
-    pub(crate) algorithms: &'a [&'static dyn SignatureVerificationAlgorithm],
-    pub(crate) purpose: Purpose,
-    pub(crate) now: UnixTime,
+    /// The certificates of the trust store that may be issuers.
+    trusted: &'a [Certificate<'a>],
+    /// What the other side has sent beside its own certificate, in any order.
+    sent: &'a [Certificate<'a>],
+    allows_sha1: bool,
+    now: UnixTime,
+    signatures: usize,
+    comparisons: usize,
+    /// The best explanation so far.
+    failure: Option<(Progress, TlsError)>,
+}
+
+/// How far an attempt came. The one that came furthest explains a refusal best.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Progress {
+    NoIssuer,
+    BadIssuer,
+    ReachedTrust,
 }
 
 impl<'a> Search<'a> {
-    /// Whether `leaf` leads to one of the anchors.
-    pub(crate) fn is_trusted(&self, leaf: &'a Certificate<'a>) -> Result<bool, TlsError> {
-        let mut last = leaf;
-        for below in 0..=DEPTH_MAX {
-            last.check_validity(self.now)?;
-            last.check_purpose(self.purpose)?;
-            check_unrestricted(last, leaf)?;
-            let signs = |issuer: &&Certificate<'_>| last.is_signed_by(issuer, self.algorithms);
-            if let Some(anchor) = self.anchors.iter().find(signs) {
-                return check_unrestricted(anchor, leaf).map(|()| true);
+    pub(crate) fn new(
+        trusted: &'a [Certificate<'a>],
+        sent: &'a [Certificate<'a>],
+        allows_sha1: bool,
+        now: UnixTime,
+    ) -> Search<'a> {
+        Search { trusted, sent, allows_sha1, now, signatures: 0, comparisons: 0, failure: None }
+    }
+
+    /// A valid chain that starts with `leaf` and ends with a trusted CA. The error is about the certificate at fault.
+    pub(crate) fn run(mut self, leaf: &'a Certificate<'a>) -> Result<Vec<&'a Certificate<'a>>, TlsError> {
+        let mut chain = vec![leaf];
+        if self.complete(&mut chain) {
+            return Ok(chain);
+        }
+        if self.signatures > SIGNATURES_MAX {
+            return Err(
+                leaf.refuse(&format!("has no valid chain within {SIGNATURES_MAX} checks of signatures"))
+            );
+        }
+        let (_, error) = self.failure.expect("each attempt records why it failed");
+        Err(error)
+    }
+
+    /// Extends `chain` until it is valid, or leaves it as it is.
+    fn complete(&mut self, chain: &mut Vec<&'a Certificate<'a>>) -> bool {
+        let last = chain[chain.len() - 1];
+        let trusted = self.trusted;
+        let sent = self.sent;
+
+        for anchor in trusted.iter().filter(|anchor| last.names_issuer(anchor)) {
+            if !self.is_signed(last, anchor) {
+                continue;
             }
-            match self.intermediates.iter().filter(|issuer| issuer.may_sign(below)).find(signs) {
-                Some(issuer) if issuer.der != last.der => last = issuer,
-                _ => break,
+            match self.validate(chain, anchor) {
+                Ok(()) => {
+                    chain.push(anchor);
+                    return true;
+                }
+                Err(error) => self.record(Progress::ReachedTrust, || error),
             }
         }
-        Ok(false)
+
+        for issuer in sent.iter().filter(|issuer| last.names_issuer(issuer)) {
+            if chain.iter().any(|link| link.der == issuer.der) || !self.is_signed(last, issuer) {
+                continue;
+            }
+            chain.push(issuer);
+            if self.complete(chain) {
+                return true;
+            }
+            chain.pop();
+        }
+
+        self.record(Progress::NoIssuer, || without_issuer(last));
+        false
+    }
+
+    fn is_signed(&mut self, certificate: &Certificate<'_>, issuer: &Certificate<'_>) -> bool {
+        self.signatures += 1;
+        if self.signatures > SIGNATURES_MAX {
+            return false;
+        }
+        let Err(error) = signature::verify(certificate, issuer) else { return true };
+        self.record(Progress::BadIssuer, || badly_signed(certificate, error));
+        false
+    }
+
+    fn record(&mut self, progress: Progress, error: impl FnOnce() -> TlsError) {
+        if self.failure.as_ref().is_none_or(|(best, _)| progress > *best) {
+            self.failure = Some((progress, error()));
+        }
+    }
+
+    /// Checks all but the signatures. As in Java, the dates, policies and path length of `anchor` do not count:
+    /// the trust store vouches for it.
+    fn validate(&mut self, chain: &[&Certificate<'_>], anchor: &Certificate<'_>) -> Result<(), TlsError> {
+        anchor.check_anchor()?;
+
+        let mut cas_below = 0;
+        for (depth, certificate) in chain.iter().enumerate() {
+            certificate.check_validity(self.now)?;
+            certificate.check_extensions()?;
+            if signature::is_signed_with_sha1(certificate) && !self.allows_sha1 {
+                return Err(
+                    certificate.refuse("is signed with SHA-1, which needs its CA in ssl.truststore.location")
+                );
+            }
+            if depth > 0 {
+                certificate.check_issuer(cas_below)?;
+                self.check_names(certificate, &chain[..depth], true)?;
+                cas_below += u32::from(!certificate.is_self_issued());
+            }
+        }
+
+        // Java ignores the constraints of a trusted CA. They are kept here, but only for the names that the RFC lists,
+        // so that a client `CN=ann` still passes a root that is restricted to the hosts of a company.
+        self.check_names(anchor, chain, false)?;
+        policies::check(chain)
+    }
+
+    /// Applies the name constraints of `ca` to the certificates `below` it, the leaf first.
+    fn check_names(
+        &mut self,
+        ca: &Certificate<'_>,
+        below: &[&Certificate<'_>],
+        includes_common_name: bool,
+    ) -> Result<(), TlsError> {
+        let Some(constraints) = NameConstraints::of(ca)? else { return Ok(()) };
+
+        for (depth, certificate) in below.iter().enumerate() {
+            if depth > 0 && certificate.is_self_issued() {
+                continue;
+            }
+            let mut all = name_constraints::names_of(certificate)
+                .ok_or_else(|| certificate.refuse("has an invalid name, and its CA has nameConstraints"))?;
+            if includes_common_name {
+                all.extend(name_constraints::host_in_common_name(certificate));
+            }
+
+            self.comparisons += all.len() * constraints.subtree_count();
+            if self.comparisons > COMPARISONS_MAX {
+                return Err(
+                    certificate.refuse("has too many names to compare with the nameConstraints of its CAs")
+                );
+            }
+            if let Some(name) = all.iter().find(|name| !constraints.allows(name)) {
+                let ca = names::shown(&ca.subject());
+                return Err(certificate
+                    .refuse(&format!("has {} outside the nameConstraints of {ca}", name.describe())));
+            }
+        }
+        Ok(())
     }
 }
 
-fn check_unrestricted(link: &Certificate<'_>, leaf: &Certificate<'_>) -> Result<(), TlsError> {
-    match link.has_restrictions() {
-        false => Ok(()),
-        true => Err(leaf.refuse(
-            "must be of version 3 and not a CA, since its chain has name constraints or other critical extensions",
-        )),
+fn without_issuer(certificate: &Certificate<'_>) -> TlsError {
+    if certificate.is_self_issued() {
+        return certificate.refuse("is self-signed and not in the trust store");
     }
+    let issuer = names::shown(&certificate.issuer());
+    certificate.refuse(&format!("is issued by {issuer}, which does not lead to a CA in the trust store"))
+}
+
+fn badly_signed(certificate: &Certificate<'_>, error: SignatureError) -> TlsError {
+    let issuer = names::shown(&certificate.issuer());
+    certificate.refuse(&match error {
+        SignatureError::Wrong => {
+            format!("is not signed by the key that {issuer} has in the trust store or chain")
+        }
+        SignatureError::UnsupportedAlgorithm(name) => {
+            format!("is signed with an unsupported algorithm: {name}")
+        }
+        SignatureError::UnsupportedKey(kind) => {
+            format!("is issued by {issuer}, whose kind of key is not supported: {kind}")
+        }
+    })
 }

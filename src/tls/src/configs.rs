@@ -19,6 +19,7 @@ use rustls::{ClientConfig, ServerConfig, SupportedCipherSuite, SupportedProtocol
 
 use crate::certificate::Purpose;
 use crate::files::Contents;
+use crate::keys::ClientKeys;
 use crate::stores::Store;
 use crate::trust::Trust;
 use crate::verifier::{OfClients, OfServers};
@@ -49,7 +50,8 @@ pub(crate) trait Side: Sized + Send + Sync + 'static {
 
 /// What both sides are built from.
 pub(crate) struct Parts {
-    pub(crate) key: Option<Arc<CertifiedKey>>,
+    /// A server uses the first.
+    pub(crate) keys: Vec<Arc<CertifiedKey>>,
     trust: Option<Trust>,
     provider: Arc<CryptoProvider>,
     versions: Vec<&'static SupportedProtocolVersion>,
@@ -67,11 +69,16 @@ impl Parts {
         let time = Arc::new(WallClock(clock));
         let provider = Arc::new(provider(settings)?);
         let versions = versions(settings, &provider)?;
-        let key = contents.keystore.as_ref().map(|bytes| Store::of_keys(settings, bytes));
-        let key = key.map(|store| keys::certified_key(&store?, time.now())).transpose()?;
-        let own = key.as_ref().and_then(|key| key.cert.split_first());
+        let keys = match &contents.keystore {
+            Some(bytes) => keys::certified_keys(&Store::of_keys(settings, bytes)?, time.now())?,
+            None => Vec::new(),
+        };
+        let own = keys.first().and_then(|key| key.cert.split_first());
         let trust = match (&contents.truststore, own) {
-            (Some(bytes), _) => Some(Trust::new(Store::of_trust(settings, bytes)?.certificates, &provider)),
+            (Some(bytes), _) => {
+                let certificates = Store::of_trust(settings, bytes)?.certificates;
+                Some(Trust::new(certificates, &provider).allowing_sha1(has_trust_store(settings)))
+            }
             (None, Some((leaf, _))) if peers == Peers::Itself => Some(Trust::only(leaf.clone(), &provider)),
             (None, _) if peers == Peers::Unchecked => Some(Trust::everything(&provider)),
             (None, _) => None,
@@ -84,14 +91,13 @@ impl Parts {
                 })?;
             }
         }
-        Ok(Parts { key, trust, provider, versions, time })
+        Ok(Parts { keys, trust, provider, versions, time })
     }
 }
 
 impl Side for ServerConfig {
     fn checks_others(settings: &TlsSettings) -> Result<bool, TlsError> {
-        let has_trust = settings.truststore_location.is_some() || settings.truststore_certificates.is_some();
-        match (settings.client_auth, has_trust) {
+        match (settings.client_auth, has_trust_store(settings)) {
             (ClientAuth::None, _) => Ok(false),
             (_, true) => Ok(true),
             // Java would take the system's CAs, and so accept a certificate that anyone can get
@@ -102,7 +108,8 @@ impl Side for ServerConfig {
     }
 
     fn build(settings: &TlsSettings, parts: Parts) -> Result<ServerConfig, TlsError> {
-        let key = parts.key.ok_or_else(|| TlsError("a TLS server needs ssl.keystore.location".into()))?;
+        let key = parts.keys.first().cloned();
+        let key = key.ok_or_else(|| TlsError("a TLS server needs ssl.keystore.location".into()))?;
         let builder = ServerConfig::builder_with_details(parts.provider, parts.time);
         let builder = builder.with_protocol_versions(&parts.versions).map_err(unusable)?;
         let builder = match parts.trust.filter(|_| settings.client_auth != ClientAuth::None) {
@@ -131,13 +138,15 @@ impl Side for ClientConfig {
         let builder = ClientConfig::builder_with_details(parts.provider, parts.time);
         let builder = builder.with_protocol_versions(&parts.versions).map_err(unusable)?;
         let builder = builder.dangerous().with_custom_certificate_verifier(verifier);
-        let mut config = match parts.key {
-            Some(key) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(key))),
-            None => builder.with_no_client_auth(),
-        };
+        let mut config = builder.with_client_cert_resolver(Arc::new(ClientKeys(parts.keys)));
         config.resumption = Resumption::disabled();
         Ok(config)
     }
+}
+
+/// Without one, the system's CAs are trusted.
+fn has_trust_store(settings: &TlsSettings) -> bool {
+    settings.truststore_location.is_some() || settings.truststore_certificates.is_some()
 }
 
 fn unusable(error: rustls::Error) -> TlsError {

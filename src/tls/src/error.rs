@@ -8,6 +8,15 @@ use rustls::{AlertDescription, CertificateError, Error, InvalidMessage, PeerInco
 #[error("{0}")]
 pub struct TlsError(pub(crate) String);
 
+/// Why a store, or a key in it, cannot be read.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum StoreError {
+    WrongPassword,
+    Damaged,
+    /// It continues a sentence that names the store.
+    Unsupported(String),
+}
+
 /// Why a connection was not encrypted.
 #[derive(Debug, thiserror::Error)]
 pub enum HandshakeError {
@@ -73,7 +82,11 @@ fn sentence(error: &Error) -> String {
     };
     match error {
         Error::InvalidCertificate(CertificateError::Other(cause)) => cause.to_string(),
-        Error::NoCertificatesPresented => "the client showed no certificate, but ssl.client.auth requires one".into(),
+        Error::NoCertificatesPresented => {
+            "the client showed no certificate, but ssl.client.auth requires one; a client also shows none if its CA \
+             is not in the trust store, or its key is of an unsupported kind (P-521, Ed448, DSA, RSASSA-PSS)"
+                .into()
+        }
         Error::AlertReceived(AlertDescription::CertificateRequired) => {
             "the server requires a client certificate: set ssl.keystore.location".into()
         }
@@ -93,7 +106,9 @@ fn sentence(error: &Error) -> String {
             "the two sides have no cipher suite in common: see ssl.cipher.suites".into()
         }
         Error::AlertReceived(AlertDescription::HandshakeFailure) => {
-            "the other side refused the TLS handshake: it may need a client certificate or another cipher suite".into()
+            "the other side refused the TLS handshake: it may need a client certificate or another cipher suite, or \
+             have a key of an unsupported kind (P-521, Ed448, DSA, RSASSA-PSS)"
+                .into()
         }
         error => format!("TLS failed: {error}"),
     }

@@ -1,7 +1,9 @@
-//! A side's own private key with its certificates, from a key store.
+//! A side's own private keys with their certificates, from a key store.
 
 use std::sync::Arc;
 
+use rustls::SignatureScheme;
+use rustls::client::ResolvesClientCert;
 use rustls::crypto::ring::sign::any_supported_type;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use rustls::sign::{CertifiedKey, SigningKey};
@@ -9,33 +11,88 @@ use rustls::sign::{CertifiedKey, SigningKey};
 use crate::TlsError;
 use crate::certificate::Certificate;
 use crate::der::{self, BIT_STRING, EXPLICIT, INTEGER, OCTET_STRING, SEQUENCE};
+use crate::signature::{self, SignatureError};
 use crate::stores::Store;
 
-/// The first key of `store` with its certificate, followed by those of its issuers.
-pub(crate) fn certified_key(store: &Store, now: UnixTime) -> Result<Arc<CertifiedKey>, TlsError> {
-    let key = store.keys.first().ok_or_else(|| store.refuse("has no private key"))?;
+/// The keys of `store` that can be used now, in its order. There is at least one: a store that has grown over the
+/// years may also hold keys that have expired.
+pub(crate) fn certified_keys(store: &Store, now: UnixTime) -> Result<Vec<Arc<CertifiedKey>>, TlsError> {
     let parsed: Result<Vec<_>, _> = store.certificates.iter().map(|der| Certificate::parse(der)).collect();
     let all = parsed.map_err(|_| store.refuse("has a certificate that cannot be parsed"))?;
-    let first = all.first().ok_or_else(|| store.refuse("has no certificate for its private key"))?;
+
+    let mut usable = Vec::new();
+    let mut problems = Vec::new();
+    for key in &store.keys {
+        match certified_key(key, &all, now) {
+            Ok(key) => usable.push(Arc::new(key)),
+            Err(predicate) => problems.push(store.refuse(&predicate)),
+        }
+    }
+
+    if usable.is_empty() {
+        return Err(problems.into_iter().next().unwrap_or_else(|| store.refuse("has no private key")));
+    }
+    for problem in problems {
+        tracing::warn!("one of several keys is not used: {problem}");
+    }
+    Ok(usable)
+}
+
+/// The keys of a client. It shows the first whose CA the server names, or else its first.
+#[derive(Debug)]
+pub(crate) struct ClientKeys(pub(crate) Vec<Arc<CertifiedKey>>);
+
+impl ResolvesClientCert for ClientKeys {
+    fn resolve(&self, wanted_issuers: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
+        let is_wanted = |der: &CertificateDer<'_>| {
+            Certificate::parse(der).is_ok_and(|link| wanted_issuers.contains(&link.x509.issuer().as_raw()))
+        };
+        self.0.iter().find(|key| key.cert.iter().any(is_wanted)).or(self.0.first()).cloned()
+    }
+
+    fn has_certs(&self) -> bool {
+        !self.0.is_empty()
+    }
+}
+
+/// `key` with its certificate, followed by those of its issuers. The error continues a sentence about the store.
+fn certified_key(
+    key: &PrivateKeyDer<'_>,
+    all: &[Certificate<'_>],
+    now: UnixTime,
+) -> Result<CertifiedKey, String> {
+    let first = all.first().ok_or("has no certificate for its private key")?;
     let matching = all.iter().find_map(|certificate| Some((certificate, signer(key, certificate)?)));
     let Some((leaf, signer)) = matching else {
-        return Err(store.refuse(match first.has_supported_key() {
+        return Err(String::from(match first.has_supported_key() {
             true => "has a private key that does not belong to its certificate",
             false => {
                 "has an unsupported kind of key: use RSA with 2048 to 4096 bits, ECDSA with P-256 or P-384, or Ed25519"
             }
         }));
     };
-    leaf.check_validity(now).map_err(|error| store.refuse(&format!("cannot be used: {error}")))?;
+    leaf.check_validity(now).map_err(|error| format!("cannot be used: {error}"))?;
+
     let mut chain = vec![leaf];
-    while let Some(issuer) = all.iter().find(|next| {
-        chain.last().is_some_and(|last| last.names_issuer(next))
-            && chain.iter().all(|one| one.der != next.der)
-    }) {
+    while let Some(issuer) = next_issuer(&chain, all, now) {
         chain.push(issuer);
     }
     let chain = chain.iter().map(|certificate| CertificateDer::from(certificate.der.to_vec())).collect();
-    Ok(Arc::new(CertifiedKey::new(chain, signer)))
+    Ok(CertifiedKey::new(chain, signer))
+}
+
+/// The certificate that continues `chain`. A store may hold several of one name, from before and after a renewal.
+fn next_issuer<'a>(
+    chain: &[&Certificate<'_>],
+    all: &'a [Certificate<'a>],
+    now: UnixTime,
+) -> Option<&'a Certificate<'a>> {
+    let last = chain.last()?;
+    all.iter()
+        .filter(|issuer| last.names_issuer(issuer) && chain.iter().all(|link| link.der != issuer.der))
+        // the other side may be able to check a signature that is unsupported here
+        .filter(|issuer| signature::verify(last, issuer) != Err(SignatureError::Wrong))
+        .min_by_key(|issuer| issuer.check_validity(now).is_err())
 }
 
 /// `key`, if it is the private key of `certificate`.

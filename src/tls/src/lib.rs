@@ -15,11 +15,17 @@ mod der;
 mod error;
 mod files;
 mod handshake;
+mod jks;
 mod keys;
 mod mapping;
+mod name_constraints;
 mod names;
+mod pbe;
 mod pem;
+mod pfx;
+mod policies;
 mod reloading;
+mod signature;
 mod stores;
 mod stream;
 #[cfg(test)]

@@ -1,11 +1,14 @@
 //! Names in certificates, by Java's rules: ACLs and mapping rules contain distinguished names as `X500Principal`
 //! writes them, and certificates that were made for Java often have their host name only in the common name.
 
+use std::collections::BTreeSet;
 use std::fmt::{self, Write};
 use std::net::IpAddr;
 
 use x509_parser::asn1_rs::{Tag, ToDer};
 use x509_parser::x509::{AttributeTypeAndValue, X509Name};
+
+use crate::der;
 
 /// The attributes that RFC 2253 has a keyword for.
 const KEYWORDS: [(&str, &str); 9] = [
@@ -36,7 +39,7 @@ pub(crate) fn shown(name: &str) -> String {
 }
 
 fn attribute(attribute: &AttributeTypeAndValue<'_>) -> String {
-    let id = attribute.attr_type().to_id_string();
+    let id = der::dotted(attribute.attr_type());
     let keyword = KEYWORDS.iter().find(|(known, _)| *known == id).map(|(_, keyword)| *keyword);
     if let Some((keyword, text)) = keyword.zip(text(attribute)) {
         return format!("{keyword}={}", escaped(&text));
@@ -77,6 +80,46 @@ fn escaped(text: &str) -> String {
         }
     }
     escaped
+}
+
+/// A distinguished name in the form in which Java compares it: the type of a string, its case and repeated blanks do
+/// not matter. CAs do not always copy their own name byte for byte into what they issue.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct CanonicalName(Vec<BTreeSet<CanonicalAttribute>>);
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+struct CanonicalAttribute {
+    id: Vec<u8>,
+    is_text: bool,
+    value: Vec<u8>,
+}
+
+impl CanonicalName {
+    pub(crate) fn new(name: &X509Name<'_>) -> CanonicalName {
+        CanonicalName(
+            name.iter_rdn().map(|part| part.iter().map(CanonicalAttribute::new).collect()).collect(),
+        )
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Whether this name is `base`, or lies below it in the directory.
+    pub(crate) fn starts_with(&self, base: &CanonicalName) -> bool {
+        self.0.starts_with(&base.0)
+    }
+}
+
+impl CanonicalAttribute {
+    fn new(attribute: &AttributeTypeAndValue<'_>) -> CanonicalAttribute {
+        let id = attribute.attr_type().as_bytes().to_vec();
+        let Some(text) = text(attribute) else {
+            return CanonicalAttribute { id, is_text: false, value: attribute.attr_value().data.to_vec() };
+        };
+        let words: Vec<&str> = text.split(' ').filter(|word| !word.is_empty()).collect();
+        CanonicalAttribute { id, is_text: true, value: words.join(" ").to_lowercase().into_bytes() }
+    }
 }
 
 /// A host as a certificate or a client names it.

@@ -119,7 +119,7 @@ impl<C: Side> Reloading<C> {
         let clock = runtime.clock.clone();
         let build = move || {
             let parts = Parts::new(&settings, &contents, peers, clock)?;
-            let key = parts.key.clone();
+            let key = parts.keys.first().cloned();
             if let Some((old, new)) = old.as_ref().and_then(|old| old.key.as_ref()).zip(key.as_ref()) {
                 check_same_names(&settings, old, new)?;
             }

@@ -1,17 +1,17 @@
-//! Opens key stores and trust stores. The content tells the format: keytool writes PKCS12 by default, also into
-//! files that are called `.jks`.
+//! Opens key stores and trust stores, and knows which password opens what. The content tells the format: keytool
+//! writes PKCS12 by default, also into files that are called `.jks`, and Java reads either under both types.
 
 use milena_config::{Secret, TlsSettings};
-use p12_keystore::Pkcs12Archive;
-use p12_keystore::error::Error as Pkcs12Error;
-use pkcs8::EncryptedPrivateKeyInfoRef;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-use crate::der::{self, EXPLICIT, INTEGER, OBJECT_ID, OCTET_STRING, SEQUENCE};
-use crate::{TlsError, pem};
+use crate::certificate::Certificate;
+use crate::error::StoreError;
+use crate::jks::{self, Entry};
+use crate::pfx::{self, Bag};
+use crate::{TlsError, pbe, pem};
 
-/// The first bytes of Java's JKS and JCEKS files.
-const JAVA_FORMATS: [(&str, [u8; 4]); 2] = [("JKS", [0xFE, 0xED, 0xFE, 0xED]), ("JCEKS", [0xCE; 4])];
+/// The most private keys of a key store. Each may cost the derivation of a key from a password.
+const KEYS_MAX: usize = 100;
 
 /// The content of a store, in its order.
 pub(crate) struct Store {
@@ -19,21 +19,47 @@ pub(crate) struct Store {
     name: String,
     pub(crate) keys: Vec<PrivateKeyDer<'static>>,
     pub(crate) certificates: Vec<CertificateDer<'static>>,
+    /// They become `keys` in a key store. A trust store does not need them.
+    encrypted_keys: Vec<Vec<u8>>,
 }
 
-/// A password, with the key that sets it.
-type Password<'a> = (&'static str, Option<&'a Secret>);
+/// A password, with the setting that has it or should have it.
+#[derive(Clone, Copy)]
+struct Password<'a> {
+    setting: &'static str,
+    text: Option<&'a str>,
+}
+
+impl<'a> Password<'a> {
+    fn new(setting: &'static str, secret: Option<&'a Secret>) -> Password<'a> {
+        Password { setting, text: secret.map(Secret::expose) }
+    }
+
+    /// This password, unless only `other` is set.
+    fn or(self, other: Password<'a>) -> Password<'a> {
+        if self.text.is_none() && other.text.is_some() { other } else { self }
+    }
+}
 
 impl Store {
     pub(crate) fn of_keys(settings: &TlsSettings, bytes: &[u8]) -> Result<Store, TlsError> {
         let path = settings.keystore_location.as_deref();
         let mut store =
             Store::new(path.map_or("ssl.keystore.key".into(), |path| format!("the key store {path}")));
-        let (of_store, of_key) = (settings.keystore_password.as_ref(), settings.key_password.as_ref());
-        match path.filter(|_| !pem::is_pem(bytes)) {
-            Some(path) => store.read_pkcs12(bytes, path, ("ssl.keystore.password", of_store.or(of_key)))?,
-            None => store.read_pem(bytes, Some(("ssl.key.password", of_key.or(of_store))))?,
+        let of_store = Password::new("ssl.keystore.password", settings.keystore_password.as_ref());
+        let of_key = Password::new("ssl.key.password", settings.key_password.as_ref());
+
+        if jks::is_jks(bytes) {
+            store.read_jks(bytes, of_store, usize::MAX)?;
+        } else if pfx::is_pfx(bytes) {
+            store.read_pkcs12(bytes, of_store.or(of_key))?;
+        } else if path.is_none() || pem::is_pem(bytes) {
+            store.read_pem(bytes)?;
+        } else {
+            return Err(store.unknown_format(bytes));
         }
+
+        store.decrypt_keys(of_key, of_store)?;
         Ok(store)
     }
 
@@ -44,11 +70,22 @@ impl Store {
             (None, Some(_)) => "ssl.truststore.certificates".into(),
             (None, None) => "the system's file of CAs".into(),
         });
-        let password = ("ssl.truststore.password", settings.truststore_password.as_ref());
-        match path.filter(|_| !pem::is_pem(bytes)) {
-            Some(path) => store.read_pkcs12(bytes, path, password)?,
-            None => store.read_pem(bytes, None)?,
+        let password = Password::new("ssl.truststore.password", settings.truststore_password.as_ref());
+
+        if jks::is_jks(bytes) {
+            // Java trusts the certificate of a key, but not the CAs that are stored with it.
+            store.read_jks(bytes, password, 1)?;
+        } else if pfx::is_pfx(bytes) {
+            store.read_pkcs12(bytes, password)?;
+        } else if path.is_none() || pem::is_pem(bytes) {
+            store.read_pem(bytes)?;
+        } else if Certificate::parse(bytes).is_ok() {
+            // one certificate in DER, as Windows exports it and the Postgres JDBC driver takes it
+            store.certificates.push(bytes.to_vec().into());
+        } else {
+            return Err(store.unknown_format(bytes));
         }
+
         match store.certificates.is_empty() {
             true => Err(store.refuse("has no certificate")),
             false => Ok(store),
@@ -61,73 +98,88 @@ impl Store {
     }
 
     fn new(name: String) -> Store {
-        Store { name, keys: Vec::new(), certificates: Vec::new() }
+        Store { name, keys: Vec::new(), certificates: Vec::new(), encrypted_keys: Vec::new() }
     }
 
-    /// Without `password`, encrypted keys are skipped.
-    fn read_pem(&mut self, bytes: &[u8], password: Option<Password<'_>>) -> Result<(), TlsError> {
+    fn read_pem(&mut self, bytes: &[u8]) -> Result<(), TlsError> {
         for pem::Section { label, der } in pem::sections(bytes).map_err(|problem| self.refuse(problem))? {
-            match (label.as_str(), password) {
-                ("CERTIFICATE", _) => self.certificates.push(der.into()),
-                ("PRIVATE KEY", _) => self.keys.push(PrivateKeyDer::Pkcs8(der.into())),
-                ("RSA PRIVATE KEY", _) => self.keys.push(PrivateKeyDer::Pkcs1(der.into())),
-                ("EC PRIVATE KEY", _) => self.keys.push(PrivateKeyDer::Sec1(der.into())),
-                ("ENCRYPTED PRIVATE KEY", Some(password)) => {
-                    let key = password.1.and_then(|password| decrypt(&der, password.expose()));
-                    let key = key.ok_or_else(|| self.wrong_password(password))?;
-                    self.keys.push(PrivateKeyDer::Pkcs8(key.into()));
-                }
+            match label.as_str() {
+                "CERTIFICATE" | "X509 CERTIFICATE" => self.certificates.push(der.into()),
+                "PRIVATE KEY" => self.keys.push(PrivateKeyDer::Pkcs8(der.into())),
+                "RSA PRIVATE KEY" => self.keys.push(PrivateKeyDer::Pkcs1(der.into())),
+                "EC PRIVATE KEY" => self.keys.push(PrivateKeyDer::Sec1(der.into())),
+                "ENCRYPTED PRIVATE KEY" => self.encrypted_keys.push(der),
                 _ => {}
             }
         }
         Ok(())
     }
 
-    fn read_pkcs12(&mut self, bytes: &[u8], path: &str, password: Password<'_>) -> Result<(), TlsError> {
-        if let Some((format, _)) = JAVA_FORMATS.iter().find(|(_, magic)| bytes.starts_with(magic)) {
-            return Err(self.refuse(&format!(
-                "is in Java's {format} format, which Milena does not read; convert it with: keytool -importkeystore \
-                 -srckeystore {path} -srcstoretype {format} -destkeystore {path}.p12 -deststoretype PKCS12"
-            )));
-        }
-        let archive = match Pkcs12Archive::from_pkcs12(bytes, password.1.map_or("", Secret::expose)) {
-            Ok(archive) => archive,
-            Err(Pkcs12Error::MacError(_) | Pkcs12Error::UnpadError) => {
-                return Err(self.wrong_password(password));
+    fn read_pkcs12(&mut self, bytes: &[u8], password: Password<'_>) -> Result<(), TlsError> {
+        for bag in pfx::bags(bytes, password.text).map_err(|error| self.explain(error, password))? {
+            match bag {
+                Bag::Key(der) => self.keys.push(PrivateKeyDer::Pkcs8(der.into())),
+                Bag::EncryptedKey(der) => self.encrypted_keys.push(der),
+                Bag::Certificate(der) => self.certificates.push(der.into()),
             }
-            Err(Pkcs12Error::DerError(_)) => return Err(self.refuse("is neither PEM nor PKCS12")),
-            Err(error) => return Err(self.refuse(&format!("cannot be read as PKCS12: {error}"))),
-        };
-        let keys = archive.keys.iter().map(|bag| PrivateKeyDer::Pkcs8(bag.key.as_der().to_vec().into()));
-        self.keys.extend(keys);
-        self.certificates.extend(archive.certs.iter().map(|bag| bag.cert.as_der().to_vec().into()));
+        }
         Ok(())
     }
 
-    fn wrong_password(&self, (key, password): Password<'_>) -> TlsError {
-        self.refuse(&match password {
-            Some(_) => format!("cannot be decrypted with {key}"),
-            None => format!("is encrypted: set {key}"),
+    /// Takes the first `per_key` certificates of each key, and after them the trusted ones: an earlier certificate
+    /// of a key may still be among those.
+    fn read_jks(&mut self, bytes: &[u8], password: Password<'_>, per_key: usize) -> Result<(), TlsError> {
+        let mut trusted = Vec::new();
+        for entry in jks::entries(bytes, password.text).map_err(|error| self.explain(error, password))? {
+            match entry {
+                Entry::Key { encrypted, chain } => {
+                    self.encrypted_keys.push(encrypted.to_vec());
+                    self.certificates
+                        .extend(chain.iter().take(per_key).map(|der| CertificateDer::from(der.to_vec())));
+                }
+                Entry::Trusted(der) => trusted.push(CertificateDer::from(der.to_vec())),
+            }
+        }
+        self.certificates.extend(trusted);
+        Ok(())
+    }
+
+    fn decrypt_keys(&mut self, of_key: Password<'_>, of_store: Password<'_>) -> Result<(), TlsError> {
+        if self.keys.len() + self.encrypted_keys.len() > KEYS_MAX {
+            return Err(self.refuse(&format!("has more than {KEYS_MAX} private keys")));
+        }
+        for encrypted in std::mem::take(&mut self.encrypted_keys) {
+            // keytool ignores `-keypass` for PKCS12, so the password of the store may be right although both are set
+            let decrypt =
+                |password: Password<'_>| pbe::decrypt_key(&encrypted, password.text.unwrap_or_default());
+            match decrypt(of_key.or(of_store)).or_else(|_| decrypt(of_store)) {
+                Ok(key) => self.keys.push(PrivateKeyDer::Pkcs8(key.into())),
+                Err(StoreError::WrongPassword) if of_key.text.is_none() && of_store.text.is_some() => {
+                    return Err(self.refuse(
+                        "has a key that cannot be decrypted with ssl.keystore.password: set ssl.key.password",
+                    ));
+                }
+                Err(error) => return Err(self.explain(error, of_key)),
+            }
+        }
+        Ok(())
+    }
+
+    fn explain(&self, error: StoreError, Password { setting, text }: Password<'_>) -> TlsError {
+        self.refuse(&match error {
+            StoreError::WrongPassword if text.is_none() => format!("is encrypted: set {setting}"),
+            StoreError::WrongPassword => format!("cannot be decrypted with {setting}, or is damaged"),
+            StoreError::Damaged => "is damaged or cut off".to_owned(),
+            StoreError::Unsupported(predicate) => predicate,
         })
     }
-}
 
-/// The PKCS#8 key in an EncryptedPrivateKeyInfo.
-fn decrypt(encrypted: &[u8], password: &str) -> Option<Vec<u8>> {
-    if let Some(key) =
-        EncryptedPrivateKeyInfoRef::try_from(encrypted).ok().and_then(|key| key.decrypt(password).ok())
-    {
-        return Some(key.as_bytes().to_vec());
+    fn unknown_format(&self, bytes: &[u8]) -> TlsError {
+        self.refuse(match bytes {
+            [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..] => "is text in UTF-16: save it as UTF-8",
+            // what a text filter of a build tool makes of the first byte of JKS
+            [0xEF, 0xBF, 0xBD, ..] => "was damaged by a program that took it for text",
+            _ => "is neither PEM nor PKCS12 nor JKS",
+        })
     }
-    // Keys for Kafka are often encrypted with PBE-SHA1-3DES, since older Java reads nothing newer. That scheme
-    // belongs to PKCS12, so the key is put into an archive of its own (RFC 7292).
-    const DATA: [u8; 9] = [0x2A, 0x86, 0x48, 0x86, 0xF7, 0x0D, 1, 7, 1];
-    const SHROUDED_KEY_BAG: [u8; 11] = [0x2A, 0x86, 0x48, 0x86, 0xF7, 0x0D, 1, 12, 10, 1, 2];
-    let typed = |id: &[u8], content: &[u8]| {
-        der::value(SEQUENCE, &[&der::value(OBJECT_ID, &[id]), &der::value(EXPLICIT, &[content])])
-    };
-    let data = |only: &[u8]| typed(&DATA, &der::value(OCTET_STRING, &[&der::value(SEQUENCE, &[only])]));
-    let safe = data(&data(&typed(&SHROUDED_KEY_BAG, encrypted)));
-    let archive = der::value(SEQUENCE, &[&der::value(INTEGER, &[&[3]]), &safe]);
-    Some(Pkcs12Archive::from_pkcs12(&archive, password).ok()?.keys.first()?.key.as_der().to_vec())
 }

@@ -3,53 +3,66 @@
 
 use std::sync::Arc;
 
-use rustls::client::verify_server_cert_signed_by_trust_anchor;
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
 use rustls::pki_types::{CertificateDer, UnixTime};
-use rustls::server::danger::ClientCertVerifier;
-use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
-use rustls::{CertificateError, Error, RootCertStore};
 
+use crate::TlsError;
 use crate::certificate::{Certificate, Purpose};
 use crate::chain::Search;
-use crate::{TlsError, names};
+use crate::name_constraints::{Name, NameConstraints};
+use crate::names::CanonicalName;
+use crate::signature::KeyKind;
 
-/// The most certificates that the other side may send beside its own. It limits the signatures to check.
+/// The most certificates that the other side may send beside its own.
 const INTERMEDIATES_MAX: usize = 10;
 
 /// The certificates of a trust store.
 #[derive(Debug)]
 pub(crate) struct Trust {
-    /// Each of these is trusted itself.
-    certificates: Vec<CertificateDer<'static>>,
-    /// Those that may vouch for others. If all did, a client whose own certificate is trusted could give itself any
-    /// name.
-    anchors: Vec<CertificateDer<'static>>,
-    roots: Arc<RootCertStore>,
-    /// `None` without anchors.
-    of_clients: Option<Arc<dyn ClientCertVerifier>>,
+    /// Each of these is trusted itself. Their subjects are kept so that a handshake parses only those it needs.
+    certificates: Vec<(CanonicalName, CertificateDer<'static>)>,
+    /// Whether the CAs among them vouch for others.
+    vouches: bool,
+    allows_sha1: bool,
     accepts_everything: bool,
     pub(crate) algorithms: WebPkiSupportedAlgorithms,
 }
 
+/// What is known of a certificate that is trusted.
+#[derive(Default)]
+pub(crate) struct Verified {
+    /// Of all CAs above it.
+    constraints: Vec<NameConstraints>,
+}
+
+impl Verified {
+    /// Whether its CAs may issue certificates for `host`.
+    pub(crate) fn may_name(&self, host: &str) -> bool {
+        let name = Name::dns(host);
+        self.constraints.iter().all(|constraints| constraints.allows(&name))
+    }
+}
+
 impl Trust {
-    pub(crate) fn new(certificates: Vec<CertificateDer<'static>>, provider: &Arc<CryptoProvider>) -> Trust {
-        let vouches = |der: &&CertificateDer<'_>| {
-            Certificate::parse(der).is_ok_and(|certificate| certificate.is_anchor())
-        };
-        let anchors: Vec<_> = certificates.iter().filter(vouches).cloned().collect();
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(anchors.iter().cloned());
-        let roots = Arc::new(roots);
-        let of_clients =
-            WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone()).build().ok();
+    pub(crate) fn new(all: Vec<CertificateDer<'static>>, provider: &Arc<CryptoProvider>) -> Trust {
+        let mut certificates = Vec::new();
+        for der in all {
+            if let Ok(subject) = Certificate::parse(&der).map(|certificate| certificate.canonical_subject) {
+                certificates.push((subject, der));
+            }
+        }
         let algorithms = provider.signature_verification_algorithms;
-        Trust { certificates, anchors, roots, of_clients, accepts_everything: false, algorithms }
+        Trust { certificates, vouches: true, allows_sha1: false, accepts_everything: false, algorithms }
+    }
+
+    /// Accepts signatures with SHA-1 too. Java does so below all CAs but the public ones that it ships.
+    pub(crate) fn allowing_sha1(self, allows_sha1: bool) -> Trust {
+        Trust { allows_sha1, ..self }
     }
 
     /// Trusts `certificate` and nothing that it has signed.
     pub(crate) fn only(certificate: CertificateDer<'static>, provider: &Arc<CryptoProvider>) -> Trust {
-        Trust { certificates: vec![certificate], ..Trust::new(Vec::new(), provider) }
+        Trust { vouches: false, ..Trust::new(vec![certificate], provider) }
     }
 
     pub(crate) fn everything(provider: &Arc<CryptoProvider>) -> Trust {
@@ -57,7 +70,7 @@ impl Trust {
     }
 
     pub(crate) fn certificates(&self) -> Vec<Certificate<'_>> {
-        parsed(&self.certificates)
+        self.certificates.iter().filter_map(|(_, der)| Certificate::parse(der).ok()).collect()
     }
 
     /// Checks everything but the host name.
@@ -67,111 +80,48 @@ impl Trust {
         intermediates: &[CertificateDer<'_>],
         purpose: Purpose,
         now: UnixTime,
-    ) -> Result<(), TlsError> {
+    ) -> Result<Verified, TlsError> {
         if self.accepts_everything {
-            return Ok(());
+            return Ok(Verified::default());
         }
+
         let leaf = Certificate::parse(der)?;
         leaf.check_validity(now)?;
-        if self.certificates.iter().any(|trusted| trusted.as_ref() == der.as_ref()) {
-            return Ok(());
+        if let KeyKind::Unsupported(kind) = leaf.key_kind() {
+            return Err(leaf.refuse(&format!("has an unsupported kind of key: {kind}")));
+        }
+        if self.certificates.iter().any(|(_, trusted)| trusted.as_ref() == der.as_ref()) {
+            return Ok(Verified::default());
         }
         leaf.check_purpose(purpose)?;
         if intermediates.len() > INTERMEDIATES_MAX {
             return Err(leaf.refuse(&format!("comes with more than {INTERMEDIATES_MAX} others")));
         }
-        let is_trusted = if leaf.is_version_1() || leaf.is_ca() {
-            let (anchors, intermediates) = (&parsed(&self.anchors), &parsed(intermediates));
-            Search { anchors, intermediates, algorithms: self.algorithms.all, purpose, now }
-                .is_trusted(&leaf)?
-        } else {
-            match self.ask_webpki(der, intermediates, purpose, now) {
-                Ok(()) => true,
-                Err(Error::InvalidCertificate(cause)) if needs_explanation(&cause) => false,
-                Err(Error::InvalidCertificate(cause)) => {
-                    return Err(leaf.refuse(&format!("or one of its CAs is invalid: {cause}")));
-                }
-                Err(error) => return Err(leaf.refuse(&format!("is invalid: {error}"))),
-            }
-        };
-        if is_trusted { Ok(()) } else { Err(self.explain(&leaf)) }
-    }
 
-    /// Whether a CA above `leaf` may have name constraints.
-    pub(crate) fn may_constrain_names(
-        &self,
-        leaf: &Certificate<'_>,
-        intermediates: &[CertificateDer<'_>],
-    ) -> bool {
-        let between = parsed(intermediates);
-        let is_above =
-            |anchor: &&Certificate<'_>| between.iter().chain([leaf]).any(|one| one.names_issuer(anchor));
-        between.len() < intermediates.len()
-            || parsed(&self.anchors)
-                .iter()
-                .filter(is_above)
-                .chain(&between)
-                .any(Certificate::constrains_names)
-    }
-
-    fn ask_webpki(
-        &self,
-        der: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        purpose: Purpose,
-        now: UnixTime,
-    ) -> Result<(), Error> {
-        match (purpose, &self.of_clients) {
-            (_, None) => Err(CertificateError::UnknownIssuer.into()),
-            (Purpose::Client, Some(verifier)) => {
-                verifier.verify_client_cert(der, intermediates, now).map(drop)
-            }
-            (Purpose::Server, Some(_)) => {
-                let leaf = ParsedCertificate::try_from(der)?;
-                verify_server_cert_signed_by_trust_anchor(
-                    &leaf,
-                    &self.roots,
-                    intermediates,
-                    now,
-                    self.algorithms.all,
-                )
+        let sent: Vec<_> = intermediates.iter().filter_map(|der| Certificate::parse(der).ok()).collect();
+        let mut trusted = Vec::new();
+        for (subject, der) in &self.certificates {
+            let is_named = sent.iter().chain([&leaf]).any(|link| link.canonical_issuer == *subject);
+            if is_named && self.vouches {
+                trusted.push(Certificate::parse(der)?);
             }
         }
-    }
+        let chain = Search::new(&trusted, &sent, self.allows_sha1, now).run(&leaf);
+        let chain = chain.map_err(|error| about(&leaf, error))?;
 
-    /// The most likely reason why no chain was found.
-    fn explain(&self, leaf: &Certificate<'_>) -> TlsError {
-        let issuer = names::shown(&leaf.issuer());
-        let all = self.certificates();
-        let is_supported = self.algorithms.all.iter().any(|algorithm| leaf.is_signed_with(*algorithm));
-        leaf.refuse(&match all.iter().find(|trusted| leaf.names_issuer(trusted)) {
-            _ if leaf.names_issuer(leaf) => "is self-signed and not in the trust store".to_owned(),
-            _ if !is_supported => "is signed with an unsupported algorithm, such as SHA-1 or DSA".to_owned(),
-            None => format!("is issued by {issuer}, which does not lead to a CA in the trust store"),
-            Some(trusted) if !trusted.is_anchor() => {
-                format!(
-                    "is issued by {issuer}, which is in the trust store but lacks basicConstraints=CA:TRUE"
-                )
-            }
-            Some(trusted) if !trusted.has_supported_key() => {
-                format!("is issued by {issuer}, whose kind or size of key is not supported")
-            }
-            Some(_) => format!("is not signed by the key that {issuer} has in the trust store"),
-        })
+        let mut verified = Verified::default();
+        for ca in &chain[1..] {
+            verified.constraints.extend(NameConstraints::of(ca)?);
+        }
+        Ok(verified)
     }
 }
 
-fn needs_explanation(cause: &CertificateError) -> bool {
-    matches!(
-        cause,
-        CertificateError::UnknownIssuer
-            | CertificateError::BadSignature
-            | CertificateError::UnsupportedSignatureAlgorithmContext { .. }
-            | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. }
-    )
-}
-
-/// Those of `all` that can be parsed.
-fn parsed<'a>(all: &'a [CertificateDer<'_>]) -> Vec<Certificate<'a>> {
-    all.iter().filter_map(|der| Certificate::parse(der).ok()).collect()
+/// `error` as a sentence that starts with `leaf`, even if one of its CAs is at fault.
+fn about(leaf: &Certificate<'_>, error: TlsError) -> TlsError {
+    if error.0.starts_with(&leaf.refuse("").0) {
+        error
+    } else {
+        leaf.refuse(&format!("is not trusted: {error}"))
+    }
 }

@@ -13,7 +13,7 @@ use rustls::{
 use crate::TlsError;
 use crate::certificate::{Certificate, Purpose};
 use crate::names::{self, HostName};
-use crate::trust::Trust;
+use crate::trust::{Trust, Verified};
 
 /// The most bytes of names that a server lists as its CAs. Java refuses handshake messages above 32 KiB.
 const HINTS_MAX: usize = 24 << 10;
@@ -54,11 +54,10 @@ impl ServerCertVerifier for OfServers {
         _ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        self.trust.verify(leaf, intermediates, Purpose::Server, now).map_err(invalid)?;
+        let verified = self.trust.verify(leaf, intermediates, Purpose::Server, now).map_err(invalid)?;
         if self.checks_host_name {
             let leaf = Certificate::parse(leaf).map_err(invalid)?;
-            check_host(&leaf, host, || self.trust.may_constrain_names(&leaf, intermediates))
-                .map_err(invalid)?;
+            check_host(&leaf, host, &verified).map_err(invalid)?;
         }
         Ok(ServerCertVerified::assertion())
     }
@@ -129,19 +128,15 @@ impl ClientCertVerifier for OfClients {
 }
 
 /// As in Java, the common name counts only for a certificate without DNS names, and never for an address. Nor does
-/// it count under name constraints, because webpki applies them only to alternative names.
-fn check_host(
-    leaf: &Certificate<'_>,
-    host: &ServerName<'_>,
-    is_constrained: impl FnOnce() -> bool,
-) -> Result<(), TlsError> {
+/// it count outside the name constraints of the CAs.
+fn check_host(leaf: &Certificate<'_>, host: &ServerName<'_>, verified: &Verified) -> Result<(), TlsError> {
     let host = match host {
         ServerName::IpAddress(address) => HostName::Ip((*address).into()),
         name => HostName::Dns(name.to_str().into_owned()),
     };
     let mut known = leaf.alternative_names();
-    if !known.iter().any(|name| matches!(name, HostName::Dns(_))) && !is_constrained() {
-        known.extend(leaf.common_name().map(HostName::Dns));
+    if !known.iter().any(|name| matches!(name, HostName::Dns(_))) {
+        known.extend(leaf.common_name().filter(|name| verified.may_name(name)).map(HostName::Dns));
     }
     if known.iter().any(|name| name.covers(&host)) {
         return Ok(());

@@ -21,7 +21,7 @@ const MUTUAL: &str = "keystore.location=server.pem; client.auth=required";
 
 impl World {
     /// The name under which a server that trusts `trusted` accepts `NAME.pem`. Both versions of TLS must agree.
-    async fn client_name(&self, name: &str, trusted: &str) -> Result<String, String> {
+    pub(super) async fn client_name(&self, name: &str, trusted: &str) -> Result<String, String> {
         let acceptor = self.acceptor(&format!("{MUTUAL}; truststore.location={trusted}")).await?;
         let mut results = Vec::new();
         for version in ["TLSv1.2", "TLSv1.3"] {
@@ -104,6 +104,7 @@ fn refusals_name_their_cause() {
             let time = UnixTime::since_unix_epoch(std::time::Duration::from_secs(seconds));
             trust
                 .verify(&certificates("server.crt")[0], &[], Purpose::Client, time)
+                .map(drop)
                 .map_err(|error| error.to_string())
         };
         assert_refused(at(0), "is not valid before");
@@ -123,8 +124,8 @@ fn a_client_needs_the_private_key_of_its_certificate() {
                 let contents = Contents { keystore: bytes(name), truststore: bytes("ca.crt") };
                 Parts::new(&settings, &contents, Peers::Trusted, world.runtime.clock.clone()).unwrap()
             };
-            let (mut mixed, other) = (parts("ann.pem"), parts("server.pem").key.unwrap());
-            mixed.key = Some(Arc::new(CertifiedKey::new(mixed.key.unwrap().cert.clone(), other.key.clone())));
+            let (mut mixed, other) = (parts("ann.pem"), parts("server.pem").keys.remove(0));
+            mixed.keys[0] = Arc::new(CertifiedKey::new(mixed.keys[0].cert.clone(), other.key.clone()));
             let config = Arc::new(ClientConfig::build(&settings, mixed).unwrap());
             let tls = ClientConnection::new(config, "localhost".try_into().unwrap()).unwrap();
             let ((server, client), runtime) = (world.sockets().await, world.runtime.clone());

@@ -3,6 +3,8 @@
 #![allow(clippy::disallowed_methods, reason = "the tests write their own stores")]
 
 mod certificates;
+mod chains;
+mod formats;
 mod stores;
 mod streams;
 
@@ -16,6 +18,7 @@ use milena_runtime::{Connection, Lane, Runtime};
 
 use crate::{HandshakeError, TlsAcceptor, TlsConnector};
 
+const KEYTOOL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/data/keytool");
 const NEW_KEY: &str = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes";
 const LOCALHOST: &str = "subjectAltName=DNS:localhost";
 

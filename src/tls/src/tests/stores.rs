@@ -6,11 +6,10 @@ use milena_config::{Secret, TlsSettings};
 use proptest::prelude::*;
 use rustls::pki_types::UnixTime;
 
-use super::{LOCALHOST, assert_refused, in_world};
+use super::{KEYTOOL, LOCALHOST, assert_refused, in_world};
 use crate::stores::Store;
 use crate::{TlsAcceptor, keys};
 
-const KEYTOOL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/data/keytool");
 const TRUST: &str = "truststore.location=ca.crt";
 
 #[test]
@@ -52,7 +51,7 @@ fn stores_of_openssl_are_read_by_their_content() {
 }
 
 #[test]
-fn stores_of_keytool_are_read_and_jks_gets_the_command_that_converts_it() {
+fn stores_of_keytool_are_read() {
     in_world(async |world| {
         let store = |name| format!("keystore.location={KEYTOOL}/{name}; keystore.password=changeit");
         let trust = format!("truststore.location={KEYTOOL}/trust.p12; truststore.password=changeit");
@@ -63,7 +62,6 @@ fn stores_of_keytool_are_read_and_jks_gets_the_command_that_converts_it() {
                 Ok("CN=localhost")
             );
         }
-        assert_refused(world.acceptor(&store("ec.jks")).await, "keytool -importkeystore -srckeystore");
         assert_refused(world.acceptor(&store("trust.p12")).await, "has no private key");
     });
 }
@@ -160,7 +158,7 @@ proptest! {
         };
         for bytes in [bytes.as_slice(), pem.as_bytes()] {
             let now = UnixTime::since_unix_epoch(Duration::ZERO);
-            prop_assert!(Store::of_keys(&settings, bytes).and_then(|store| keys::certified_key(&store, now)).is_err());
+            prop_assert!(Store::of_keys(&settings, bytes).and_then(|store| keys::certified_keys(&store, now)).is_err());
         }
     }
 }

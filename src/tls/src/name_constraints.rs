@@ -1,0 +1,212 @@
+//! Name constraints: the names for which a CA may issue certificates (RFC 5280, 4.2.1.10). A name must lie in no
+//! excluded subtree and, if there are permitted subtrees for its kind of name, in one of them.
+
+use std::mem::discriminant;
+use std::net::IpAddr;
+
+use x509_parser::asn1_rs::FromDer;
+use x509_parser::extensions::GeneralName;
+use x509_parser::oid_registry::OID_X509_EXT_NAME_CONSTRAINTS;
+
+use crate::TlsError;
+use crate::certificate::Certificate;
+use crate::der::{EXPLICIT, Value};
+use crate::names::{self, CanonicalName, HostName};
+
+/// The field `minimum` of a subtree with its default, the only value that RFC 5280 allows.
+const MINIMUM_ZERO: [u8; 3] = [0x80, 1, 0];
+
+/// A name of a certificate, or the root of a subtree of names. Text is in lower case.
+pub(crate) enum Name {
+    Directory(CanonicalName),
+    Dns(String),
+    Email(String),
+    /// Only the host of a URI is constrained.
+    UriHost(String),
+    /// An address. In a subtree, its mask follows.
+    Ip(Vec<u8>),
+    /// A kind that is not compared, by its tag.
+    Other(u32),
+}
+
+/// The constraints of one CA.
+#[derive(Default)]
+pub(crate) struct NameConstraints {
+    permitted: Vec<Name>,
+    excluded: Vec<Name>,
+}
+
+impl NameConstraints {
+    pub(crate) fn of(ca: &Certificate<'_>) -> Result<Option<NameConstraints>, TlsError> {
+        let invalid = || ca.refuse("has nameConstraints that are invalid or have a minimum or maximum");
+        match ca.x509.get_extension_unique(&OID_X509_EXT_NAME_CONSTRAINTS).map_err(|_| invalid())? {
+            Some(extension) => NameConstraints::parse(extension.value).map(Some).ok_or_else(invalid),
+            None => Ok(None),
+        }
+    }
+
+    /// x509-parser takes a list of subtrees that it cannot read for a missing one, which would permit everything.
+    fn parse(der: &[u8]) -> Option<NameConstraints> {
+        let mut constraints = NameConstraints::default();
+        for list in Value::first(der)?.parts()? {
+            let subtrees = match list.tag.checked_sub(EXPLICIT)? {
+                0 => &mut constraints.permitted,
+                1 => &mut constraints.excluded,
+                _ => return None,
+            };
+            for subtree in list.parts()? {
+                let (distances, base) = GeneralName::from_der(subtree.content).ok()?;
+                if !distances.is_empty() && distances != MINIMUM_ZERO {
+                    return None;
+                }
+                subtrees.push(Name::new(&base)?);
+            }
+        }
+        Some(constraints)
+    }
+
+    pub(crate) fn subtree_count(&self) -> usize {
+        self.permitted.len() + self.excluded.len()
+    }
+
+    pub(crate) fn allows(&self, name: &Name) -> bool {
+        let is_excluded =
+            self.excluded.iter().any(|subtree| name.is_like(subtree) && name.may_be_in(subtree));
+        let mut permitted = self.permitted.iter().filter(|subtree| name.is_like(subtree)).peekable();
+        let is_permitted = permitted.peek().is_none() || permitted.any(|subtree| name.is_in(subtree));
+        is_permitted && !is_excluded
+    }
+}
+
+/// The subject and the alternative names of `certificate`. `None` if one of them is invalid.
+pub(crate) fn names_of(certificate: &Certificate<'_>) -> Option<Vec<Name>> {
+    let mut all = Vec::new();
+    if !certificate.canonical_subject.is_empty() {
+        all.push(Name::Directory(certificate.canonical_subject.clone()));
+    }
+    match certificate.x509.subject_alternative_name().ok()? {
+        Some(alternatives) => {
+            for name in &alternatives.value.general_names {
+                all.push(Name::new(name)?);
+            }
+        }
+        None => {
+            for address in certificate.x509.subject().iter_email() {
+                all.push(Name::Email(names::text(address)?.to_ascii_lowercase()));
+            }
+        }
+    }
+    Some(all)
+}
+
+/// The common name of `certificate`, if it looks like a host and no alternative name of that kind replaces it.
+pub(crate) fn host_in_common_name(certificate: &Certificate<'_>) -> Option<Name> {
+    let text = certificate.common_name()?;
+    let alternatives = certificate.alternative_names();
+    if let Ok(address) = text.parse::<IpAddr>() {
+        let is_replaced = alternatives.iter().any(|name| matches!(name, HostName::Ip(_)));
+        let octets = match address {
+            IpAddr::V4(address) => address.octets().to_vec(),
+            IpAddr::V6(address) => address.octets().to_vec(),
+        };
+        return (!is_replaced).then_some(Name::Ip(octets));
+    }
+
+    let is_label = |label: &str| {
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-*".contains(&byte);
+        !label.is_empty() && !label.starts_with('-') && label.bytes().all(is_allowed)
+    };
+    let is_replaced = alternatives.iter().any(|name| matches!(name, HostName::Dns(_)));
+    (text.split('.').all(is_label) && !is_replaced).then(|| Name::dns(&text))
+}
+
+impl Name {
+    pub(crate) fn dns(name: &str) -> Name {
+        Name::Dns(plain_host(name))
+    }
+
+    fn new(name: &GeneralName<'_>) -> Option<Name> {
+        Some(match name {
+            GeneralName::DirectoryName(name) => Name::Directory(CanonicalName::new(name)),
+            GeneralName::DNSName(name) => Name::dns(name),
+            GeneralName::RFC822Name(address) => Name::Email(address.to_ascii_lowercase()),
+            GeneralName::URI(uri) => Name::UriHost(plain_host(host_of_uri(uri))),
+            GeneralName::IPAddress(octets) => Name::Ip(octets.to_vec()),
+            GeneralName::OtherName(..) => Name::Other(0),
+            GeneralName::X400Address(_) => Name::Other(3),
+            GeneralName::EDIPartyName(_) => Name::Other(5),
+            GeneralName::RegisteredID(_) => Name::Other(8),
+            GeneralName::Invalid(..) => return None,
+        })
+    }
+
+    /// For a message.
+    pub(crate) fn describe(&self) -> String {
+        match self {
+            Name::Directory(_) => "a distinguished name".into(),
+            Name::Dns(name) => format!("the host name {}", names::shown(name)),
+            Name::Email(address) => format!("the email address {}", names::shown(address)),
+            Name::UriHost(host) => format!("a URI with the host {}", names::shown(host)),
+            Name::Ip(_) => "an IP address".into(),
+            Name::Other(_) => "an unsupported kind of name, such as otherName,".into(),
+        }
+    }
+
+    /// Whether `subtree` is about this kind of name.
+    fn is_like(&self, subtree: &Name) -> bool {
+        match (self, subtree) {
+            (Name::Other(tag), Name::Other(other)) => tag == other,
+            _ => discriminant(self) == discriminant(subtree),
+        }
+    }
+
+    /// Whether everything that this name stands for lies in `subtree`. An empty subtree has all names of its kind.
+    fn is_in(&self, subtree: &Name) -> bool {
+        match (self, subtree) {
+            (Name::Directory(name), Name::Directory(base)) => name.starts_with(base),
+            (Name::Dns(name), Name::Dns(base)) => {
+                let is_below = name.strip_suffix(base.as_str()).is_some_and(|start| start.ends_with('.'));
+                is_below || is_host_in(name, base)
+            }
+            (Name::Email(address), Name::Email(base)) if base.contains('@') => address == base,
+            (Name::Email(address), Name::Email(base)) => {
+                address.rsplit_once('@').is_some_and(|(_, host)| is_host_in(host, base))
+            }
+            (Name::UriHost(host), Name::UriHost(base)) => is_host_in(host, base),
+            (Name::Ip(address), Name::Ip(range)) if range.len() == 2 * address.len() => {
+                let (network, mask) = range.split_at(address.len());
+                (0..address.len()).all(|index| (address[index] ^ network[index]) & mask[index] == 0)
+            }
+            (Name::Ip(_), Name::Ip(range)) => range.is_empty(),
+            _ => false,
+        }
+    }
+
+    /// Whether something that this name stands for may lie in `subtree`.
+    fn may_be_in(&self, subtree: &Name) -> bool {
+        match (self, subtree) {
+            (Name::Dns(pattern), Name::Dns(base)) if pattern.contains('*') => {
+                self.is_in(subtree) || HostName::Dns(pattern.clone()).covers(&HostName::Dns(base.clone()))
+            }
+            (Name::Other(_), _) => true,
+            _ => self.is_in(subtree),
+        }
+    }
+}
+
+/// `example.com` stands for that host, and `.example.com` for all hosts below it.
+fn is_host_in(host: &str, base: &str) -> bool {
+    base.is_empty() || host == base || (base.starts_with('.') && host.ends_with(base))
+}
+
+fn plain_host(host: &str) -> String {
+    host.trim_end_matches('.').to_ascii_lowercase()
+}
+
+/// A subtree has only the host, which is returned as it is.
+fn host_of_uri(uri: &str) -> &str {
+    let Some((_scheme, rest)) = uri.split_once("://") else { return uri };
+    let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
+    let address = authority.rsplit('@').next().unwrap_or_default();
+    address.split(':').next().unwrap_or_default()
+}
