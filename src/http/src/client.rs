@@ -5,6 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
+use hyper::header::{HeaderName, HeaderValue};
 use milena_runtime::{Connection, Runtime, select};
 use milena_tls::HandshakeError;
 
@@ -35,12 +36,20 @@ pub struct HttpClient {
     runtime: Runtime,
     url: Url,
     timeout: Duration,
+    headers: Vec<(HeaderName, HeaderValue)>,
 }
 
 impl HttpClient {
     /// A client of the service at `url`. `timeout` limits each request, with its connection setup.
     pub fn new(runtime: &Runtime, url: Url, timeout: Duration) -> HttpClient {
-        HttpClient { runtime: runtime.clone(), url, timeout }
+        HttpClient { runtime: runtime.clone(), url, timeout, headers: Vec::new() }
+    }
+
+    /// The same client with a further header in each request.
+    #[must_use]
+    pub fn with_header(mut self, name: HeaderName, value: HeaderValue) -> HttpClient {
+        self.headers.push((name, value));
+        self
     }
 
     /// The address of the service.
@@ -106,11 +115,14 @@ impl HttpClient {
         body: Option<(&str, Bytes)>,
         read: impl FnOnce(hyper::Response<Incoming>) -> F,
     ) -> Result<T, HttpError> {
-        let Url { endpoint, prefix, credentials, .. } = &self.url;
+        let Url { prefix, credentials, .. } = &self.url;
         let unsent = |reason: String| HttpError::Unsent(self.url.to_string(), reason);
         let unanswered = |reason: String| HttpError::Unanswered(self.url.to_string(), reason);
         let mut head = hyper::Request::builder().method(method).uri(format!("{prefix}{target}"));
-        head = head.header(header::HOST, endpoint.to_string()).header(header::CONNECTION, "close");
+        head = head.header(header::HOST, self.url.host_header()).header(header::CONNECTION, "close");
+        for (name, value) in &self.headers {
+            head = head.header(name, value);
+        }
         if let Some(credentials) = credentials {
             head = head.header(header::AUTHORIZATION, credentials.header());
         }

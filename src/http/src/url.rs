@@ -42,6 +42,11 @@ impl Url {
         Url { credentials: Some(Credentials::Token(Secret::new(token))), ..self }
     }
 
+    /// The same address without a password or a token.
+    pub fn without_credentials(self) -> Url {
+        Url { credentials: None, ..self }
+    }
+
     /// The same address with other TLS settings than the default, which trusts the authorities of the system.
     /// An http address stays one.
     pub fn with_tls(self, tls: TlsConnector) -> Url {
@@ -51,6 +56,14 @@ impl Url {
     /// Whether connections use TLS.
     pub fn is_https(&self) -> bool {
         self.tls.is_some()
+    }
+
+    /// The header `Host`. Like other clients, it leaves out the default port: proxies route by this text, and
+    /// identity providers make the issuer of their tokens from it.
+    pub(crate) fn host_header(&self) -> String {
+        let address = self.endpoint.to_string();
+        let default_port = if self.is_https() { ":443" } else { ":80" };
+        address.strip_suffix(default_port).unwrap_or(&address).to_owned()
     }
 
     /// Whether requests carry a password or a token.
@@ -130,5 +143,22 @@ impl fmt::Display for Url {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let scheme = if self.is_https() { "https" } else { "http" };
         write!(f, "{scheme}://{}{}", self.endpoint, self.prefix)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Url;
+
+    #[test]
+    fn the_host_header_has_no_default_port() {
+        for (url, expected) in [
+            ("https://a.example", "a.example"),
+            ("http://[::1]:80", "[::1]"),
+            ("http://a.example:443", "a.example:443"),
+            ("http://a.example:8080", "a.example:8080"),
+        ] {
+            assert_eq!(url.parse::<Url>().unwrap().host_header(), expected);
+        }
     }
 }

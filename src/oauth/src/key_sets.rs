@@ -9,6 +9,7 @@ use milena_security::sasl::{ClientError, KeySet, KeySetSettings, KeySource, Sett
 use milena_types::Instant;
 
 use crate::location::Location;
+use crate::provider::Resource;
 
 /// The least time between two loads that tokens with unknown keys cause.
 const UNKNOWN_KEY_PAUSE: Duration = Duration::from_secs(10);
@@ -24,7 +25,7 @@ pub async fn load_key_set(
     let location = Location::new(runtime, &settings.endpoint, None)?;
     let wrong = |reason| SettingsError(format!("{}: {reason}", settings.endpoint.key));
     let (deadline, mut pause) = (runtime.clock.now().after(settings.max_backoff), settings.backoff);
-    let is_web = matches!(location, Location::Web { .. });
+    let is_web = matches!(location, Location::Web(_));
     let keys = loop {
         match load(&location).await {
             Ok(keys) => break keys,
@@ -48,7 +49,7 @@ pub async fn load_key_set(
 }
 
 async fn load(location: &Location) -> Result<KeySet, ClientError> {
-    KeySet::parse(&location.read(None).await?)
+    KeySet::parse(location.read(Resource::KeySet).await?.as_bytes())
         .map_err(|reason| ClientError::Refused(format!("{location} {reason}")))
 }
 

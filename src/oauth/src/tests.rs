@@ -1,6 +1,8 @@
 //! Key sets and tokens from a provider on the loopback address. The client's clock moves only when a test
 //! moves it, so no timeout depends on the machine's load.
 
+mod requests;
+
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -14,6 +14,7 @@ use milena_types::Instant;
 use serde_json::Value;
 
 use crate::location::Location;
+use crate::provider::Resource;
 
 /// How long a token is used if neither it nor the endpoint's answer has a lifetime.
 const DEFAULT_LIFETIME: Duration = Duration::from_secs(60);
@@ -57,7 +58,7 @@ struct TokenFile(Location);
 impl TokenSource for TokenFile {
     fn token(&self) -> BoxFuture<'_, Result<String, ClientError>> {
         Box::pin(async {
-            match String::from_utf8_lossy(&self.0.read(None).await?).trim() {
+            match self.0.read(Resource::Token(&Bytes::new())).await?.trim() {
                 "" => Err(ClientError::Unavailable(format!("the token file {} is empty", self.0))),
                 token => Ok(token.to_owned()),
             }
@@ -87,9 +88,10 @@ struct Issued {
 
 impl TokenEndpoint {
     async fn request(&self) -> Result<Issued, ClientError> {
-        let answer: Value =
-            serde_json::from_slice(&self.location.read(Some(self.form.clone())).await?).unwrap_or_default();
-        let token = answer["access_token"].as_str().map(str::trim).filter(|token| !token.is_empty());
+        let answer = self.location.read(Resource::Token(&self.form)).await?;
+        let answer: Value = serde_json::from_str(&answer).unwrap_or_default();
+        let field = |name: &str| answer[name].as_str().map(str::trim).filter(|token| !token.is_empty());
+        let token = field("access_token").or_else(|| field("id_token"));
         let token = token.ok_or_else(|| {
             ClientError::Refused(format!("the answer of {} has no access_token", self.location))
         })?;
