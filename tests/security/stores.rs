@@ -29,6 +29,8 @@ fn jks_stores_work_on_both_sides_and_refusals_are_logged_with_their_cause() {
          advertised.listeners=SSL://localhost:{port},PLAINTEXT://127.0.0.1:{inner}
          controller.listener.names=CONTROLLER
          ssl.client.auth=required
+         offsets.topic.replication.factor=1
+         milena.http.authentication=none
          http.listeners=registry://127.0.0.1:{registry}
          milena.http.ssl.client.auth=required\n"
     );
@@ -59,5 +61,5 @@ fn jks_stores_work_on_both_sides_and_refusals_are_logged_with_their_cause() {
     let (_, log) = server.ended();
     let refusals = log.matches("the certificate of CN=node is not signed by the key that CN=ca has").count();
     assert!(refusals >= 2 && log.contains("no TLS with the client at"), "{log}");
-    assert!(log.contains("one of several keys is not used"), "{log}");
+    assert!(log.contains("CN=expired expired on") && log.contains("has an unsupported kind of key"), "{log}");
 }

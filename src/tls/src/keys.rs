@@ -61,10 +61,13 @@ fn certified_key(
     all: &[Certificate<'_>],
     now: UnixTime,
 ) -> Result<CertifiedKey, String> {
-    let first = all.first().ok_or("has no certificate for its private key")?;
+    if all.is_empty() {
+        return Err("has no certificate for its private key".to_owned());
+    }
     let matching = all.iter().find_map(|certificate| Some((certificate, signer(key, certificate)?)));
     let Some((leaf, signer)) = matching else {
-        return Err(String::from(match first.has_supported_key() {
+        let is_supported = any_supported_type(key).is_ok() || all.iter().all(Certificate::has_supported_key);
+        return Err(String::from(match is_supported {
             true => "has a private key that does not belong to its certificate",
             false => {
                 "has an unsupported kind of key: use RSA with 2048 to 4096 bits, ECDSA with P-256 or P-384, or Ed25519"
