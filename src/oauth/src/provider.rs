@@ -172,7 +172,7 @@ impl fmt::Display for Provider {
     }
 }
 
-/// The `Location` of a redirect.
+/// The `Location` of a redirect. Java follows 305 too, through the proxy that it names.
 fn redirect_of(response: &Response) -> Option<String> {
     let location = response.headers().get(header::LOCATION)?;
     let is_redirect = matches!(response.status().as_u16(), 300..=303 | 307 | 308);

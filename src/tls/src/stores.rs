@@ -144,6 +144,7 @@ impl Store {
         Ok(())
     }
 
+    /// Turns `encrypted_keys` into `keys`.
     fn decrypt_keys(&mut self, of_key: Password<'_>, of_store: Password<'_>) -> Result<(), TlsError> {
         if self.keys.len() + self.encrypted_keys.len() > KEYS_MAX {
             return Err(self.refuse(&format!("has more than {KEYS_MAX} private keys")));
