@@ -49,7 +49,7 @@ impl OfListener<'_> {
         let tls = self.tls()?;
         if tls.as_ref().is_some_and(|tls| !tls.has_key()) {
             return Err(ConfigError::Contradiction(format!(
-                "listener {} uses {} and needs a certificate: set ssl.keystore.location to a PEM or PKCS12 file",
+                "listener {} uses {} and needs a certificate: set ssl.keystore.location to a PEM, PKCS12 or JKS file",
                 self.name,
                 self.protocol.name()
             )));

@@ -20,7 +20,7 @@ pub enum ClientAuth {
 /// The TLS settings of one listener or client. The types of the stores are not kept: the content decides.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct TlsSettings {
-    /// `ssl.keystore.location`: a PEM or PKCS12 file with the private key and its certificates.
+    /// `ssl.keystore.location`: a PEM, PKCS12 or JKS file with the private key and its certificates.
     pub keystore_location: Option<String>,
     /// `ssl.keystore.password`.
     pub keystore_password: Option<Secret>,
@@ -30,7 +30,7 @@ pub struct TlsSettings {
     pub keystore_key: Option<Secret>,
     /// `ssl.keystore.certificate.chain`: the certificates of `keystore_key` as PEM text.
     pub keystore_certificate_chain: Option<Secret>,
-    /// `ssl.truststore.location`: a PEM or PKCS12 file with trusted certificates.
+    /// `ssl.truststore.location`: a PEM, PKCS12 or JKS file with trusted certificates.
     pub truststore_location: Option<String>,
     /// `ssl.truststore.password`.
     pub truststore_password: Option<Secret>,

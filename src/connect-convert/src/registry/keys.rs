@@ -38,7 +38,7 @@ const COMMON: &[Key] = &[
         .one_of(&["URL", "USER_INFO"]),
     Key::optional("basic.auth.user.info", Password, "name:password"),
     Key::optional("bearer.auth.token", Password, "A token to send instead of a password."),
-    Key::optional("schema.registry.ssl.truststore.location", String, "For https: a PEM or PKCS12 file."),
+    Key::optional("schema.registry.ssl.truststore.location", String, "For https: a PEM, PKCS12 or JKS file."),
     Key::optional(KEY_STRATEGY, Class, "The subject of keys.").or(STRATEGIES[0]).one_of(STRATEGIES),
     Key::optional(VALUE_STRATEGY, Class, "The subject of values.").or(STRATEGIES[0]).one_of(STRATEGIES),
     on("auto.register.schemas", "Whether new schemas are registered."),

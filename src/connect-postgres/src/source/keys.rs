@@ -15,7 +15,7 @@ pub const KEYS: &[Key] = &[
     Key::optional("database.sslmode", Text, "disable, allow, prefer, require, verify-ca or verify-full. The default is prefer."),
     Key::optional("database.sslrootcert", Text, "The file with the CAs for verify-ca and verify-full. The default is those of the system."),
     Key::optional("database.sslcert", Text, "The file with the certificate of the client."),
-    Key::optional("database.sslkey", Text, "The file with the key of the client: PEM, DER, or PKCS12 with the certificate."),
+    Key::optional("database.sslkey", Text, "The file with the key of the client: PEM, DER, or PKCS12 or JKS with the certificate."),
     Key::optional("database.sslpassword", Password, "The password of that key."),
     Key::optional("database.query.timeout.ms", Long, "How long Postgres may be silent during a query; 0 for a day.").at_least(0).or("600000"),
     Key::optional("database.initial.statements", Text, "SQL to run after connecting. Write ;; for a semicolon inside a statement."),
