@@ -11,8 +11,8 @@ use super::{Mechanism, SettingsError};
 
 pub(super) const KEY_SET_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
 const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";
-/// The wait for a connection and for an answer if no setting gives one; Kafka would wait for ever.
-const DEFAULT_TIMEOUT_MS: u64 = 5000;
+/// The wait for a connection and for an answer if no setting gives one. Kafka waits as long for a key set.
+const DEFAULT_TIMEOUT_MS: u64 = 20_000;
 const MIN_BACKOFF: Duration = Duration::from_millis(10);
 const MIN_REFRESH: Duration = Duration::from_secs(1);
 
@@ -32,8 +32,10 @@ pub struct Endpoint {
 impl Endpoint {
     fn read(settings: &Settings<'_>, key: &'static str) -> Result<Option<Endpoint>, SettingsError> {
         let Some(url) = settings.value(key) else { return Ok(None) };
-        let span = |key: &str, default| settings.number(key, default).map(Duration::from_millis);
-        let connect = span("sasl.login.connect.timeout.ms", DEFAULT_TIMEOUT_MS)?;
+        // To Java, 0 means no limit. Here every wait has one.
+        let span = |millis: u64| Duration::from_millis(if millis == 0 { DEFAULT_TIMEOUT_MS } else { millis });
+        let connect = span(settings.number("sasl.login.connect.timeout.ms", 0)?);
+        let read = span(settings.number("sasl.login.read.timeout.ms", 0)?);
         Ok(Some(Endpoint {
             key,
             url: url.to_owned(),
@@ -41,7 +43,7 @@ impl Endpoint {
                 .options_after("ssl.")
                 .map(|(name, value)| (format!("ssl.{name}"), value.to_owned()))
                 .collect(),
-            timeout: connect.saturating_add(span("sasl.login.read.timeout.ms", DEFAULT_TIMEOUT_MS)?),
+            timeout: connect.saturating_add(read),
         }))
     }
 }
