@@ -94,7 +94,7 @@ pub(super) static KEYS: &[Key] = &[
     key("ssl.enabled.protocols", Kind::List, Text("TLSv1.2,TLSv1.3"), Items).supported("The versions of TLS: TLSv1.2, TLSv1.3 or both."),
     key("ssl.endpoint.identification.algorithm", Kind::Text, Text("https"), Any).supported("With https, this node checks that the certificate of another node has its host name. Empty switches the check off."),
     key("ssl.engine.factory.class", Kind::Class, Null, Any),
-    key("ssl.key.password", Kind::Password, Null, Any).supported("The password of an encrypted private key in PEM."),
+    key("ssl.key.password", Kind::Password, Null, Any).supported("The password of the private key, if it is not that of the key store."),
     key("ssl.keymanager.algorithm", Kind::Text, Text("SunX509"), Any),
     key("ssl.keystore.certificate.chain", Kind::Password, Null, Any).supported("The certificates of ssl.keystore.key in PEM."),
     key("ssl.keystore.key", Kind::Password, Null, Any).supported("The private key in PEM, instead of ssl.keystore.location."),
