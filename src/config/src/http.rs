@@ -20,6 +20,8 @@ pub struct HttpConfig {
     pub sql: Vec<Endpoint>,
     /// `milena.sql.config`.
     pub sql_config: Option<String>,
+    /// `milena.http.allowed.hosts`.
+    pub allowed_hosts: Vec<String>,
     /// `milena.http.allowed.origins`.
     pub allowed_origins: Vec<String>,
     /// `milena.http.max.connections`.
@@ -81,6 +83,7 @@ impl HttpConfig {
             connect_config: settings.get("milena.connect.config").map(str::to_owned),
             sql: of("sql"),
             sql_config: settings.get("milena.sql.config").map(str::to_owned),
+            allowed_hosts: allowed_hosts(settings)?,
             allowed_origins: settings.value("milena.http.allowed.origins").list().to_vec(),
             max_connections: size(settings, "milena.http.max.connections"),
             max_request_bytes: size(settings, "milena.http.max.request.bytes"),
@@ -109,6 +112,19 @@ fn listener(text: &str) -> Result<(&'static str, Endpoint), String> {
     Ok((service.ok_or_else(|| format!("`{name}` is not a service; {EXPECTED}"))?, Endpoint::parse(address)?))
 }
 
+/// A URL or a pattern would never match, so it is an error.
+fn allowed_hosts(settings: &Settings) -> Result<Vec<String>, ConfigError> {
+    const KEY: &str = "milena.http.allowed.hosts";
+    let hosts = settings.value(KEY).list().to_vec();
+    for host in &hosts {
+        let is_name = host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._:[]".contains(&byte));
+        if !is_name && host != "*" {
+            return Err(settings.refuse(KEY, "expected host names such as kafka.example.com, or *"));
+        }
+    }
+    Ok(hosts)
+}
+
 /// An empty value is an error: a secret that was not filled in must not switch authentication off.
 fn users(settings: &Settings) -> Result<Vec<HttpUser>, ConfigError> {
     const KEY: &str = "milena.http.users";
@@ -133,6 +149,7 @@ mod tests {
         let refused = |key, value| HttpConfig::new(&Settings::of(&[(key, value)])).unwrap_err().to_string();
         assert!(refused("http.listeners", "http://:8081").contains("`http` is not a service"));
         assert!(refused("http.listeners", "registry://host").contains("is not host:port"));
+        assert!(refused("milena.http.allowed.hosts", "http://a.test").contains("expected host names"));
         assert!(refused("milena.http.users", "").contains("entry 1"));
         let message = refused("milena.http.users", "ann:secret,secret");
         assert!(message.contains("entry 2") && !message.contains("secret"), "{message}");

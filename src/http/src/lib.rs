@@ -3,7 +3,7 @@
 //! Messages are whole: a body is read to its end, within a limit, before it is handed on. Only a
 //! [`streamed`] response and [`MoreLines`] have no end that is known in advance.
 //!
-//! - [`Server`] runs a [`Service`] and enforces limits, basic authentication and the rule on other sites.
+//! - [`Server`] runs a [`Service`] and enforces limits, basic authentication and the rules on other sites.
 //!   A [`Protection`] adds TLS, and a [`Gate`] that knows other users.
 //! - [`Target`] decodes a path and query. Services route by matching on its segments.
 //! - [`HttpClient`] sends requests to one [`Url`].
@@ -13,11 +13,13 @@ mod chunks;
 mod client;
 mod http2;
 mod lines;
+mod own_hosts;
 mod server;
 mod stream;
 mod target;
 #[cfg(test)]
 mod tests;
+mod uploads;
 mod url;
 
 pub use access::Credentials;

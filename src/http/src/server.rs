@@ -6,17 +6,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http_body_util::BodyExt;
-use hyper::body::{Body, Incoming};
+use hyper::body::Incoming;
 use hyper::header::{HeaderValue, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS};
-use milena_config::{Endpoint, HttpConfig};
+use milena_config::{ClientAuth, Endpoint, HttpConfig};
 use milena_runtime::io::AsyncReadExt;
-use milena_runtime::sync::{Semaphore, oneshot};
+use milena_runtime::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use milena_runtime::{BoxFuture, Connection, Lane, Listener, Runtime, Shared, Task, io, select};
 use milena_tls::TlsAcceptor;
 
 use crate::chunks::{Activity, Outgoing, Watched};
+use crate::own_hosts::OwnHosts;
 use crate::stream::Stream;
+use crate::uploads::{self, Uploads};
 use crate::{Head, MoreLines, Request, Response, StatusCode, access, http2};
 
 /// The limit on a request's line and headers together.
@@ -93,11 +94,20 @@ impl Server {
         let listener = runtime.network.listen(&at.host, at.port).await?;
         let address = listener.local_addr();
         let [requests, open_bodies] = [(); 2].map(|()| Arc::new(Semaphore::new(config.max_requests)));
+
+        // Without authentication, only its address protects a loopback listener.
+        let authenticates = protection.gate.is_some()
+            || !config.users.is_empty()
+            || config.tls.as_ref().is_some_and(|tls| tls.client_auth == ClientAuth::Required);
+        let is_open_on_loopback = !authenticates && address.ip().to_canonical().is_loopback();
+
         let port = Arc::new(Port {
             runtime: runtime.clone(),
             config: config.clone(),
             service,
             protection,
+            own_hosts: is_open_on_loopback.then(|| OwnHosts::new(at, config)),
+            uploads: Uploads::new(runtime, config),
             requests,
             open_bodies,
         });
@@ -122,6 +132,10 @@ struct Port {
     config: HttpConfig,
     service: Arc<dyn Service>,
     protection: Protection,
+    /// The only names under which the listener answers. `None`: any.
+    own_hosts: Option<OwnHosts>,
+    uploads: Uploads,
+    /// For requests that the service is handling.
     requests: Arc<Semaphore>,
     /// For bodies that are read line by line. They can last, so they do not count among the requests.
     open_bodies: Arc<Semaphore>,
@@ -248,6 +262,11 @@ impl Port {
         let (headers, config, scheme) = (&head.headers, &self.config, self.protection.scheme());
         let (status, message) = if !is_admitted {
             (StatusCode::SERVICE_UNAVAILABLE, "Too many connections are open (milena.http.max.connections)")
+        } else if self.own_hosts.as_ref().is_some_and(|own| !own.are_named_by(head)) {
+            (
+                StatusCode::FORBIDDEN,
+                "This listener does not answer to that host name (milena.http.allowed.hosts)",
+            )
         } else if !head.method.is_safe()
             && access::is_from_other_site(headers, &config.allowed_origins, scheme)
         {
@@ -265,22 +284,33 @@ impl Port {
         Err((status, message.to_owned()))
     }
 
-    async fn read(&self, head: Head, body: Incoming) -> Result<Request, Refusal> {
-        let max = self.config.max_request_bytes;
+    /// The request with its body, and the permit that a large body holds.
+    async fn read(
+        &self,
+        head: Head,
+        body: Incoming,
+    ) -> Result<(Request, Option<OwnedSemaphorePermit>), Refusal> {
         if head.version != hyper::Version::HTTP_2 || !self.service.reads_lines(head.uri.path()) {
-            return Ok(Request::from_parts(head, read_body(body, max).await?));
+            let upload = self.uploads.read(body).await?;
+            return Ok((Request::from_parts(head, upload.bytes), upload.permit));
         }
+
         let Ok(permit) = self.open_bodies.clone().try_acquire_owned() else {
             let message = "Too many requests are sending lines (milena.http.max.requests)";
             return Err((StatusCode::SERVICE_UNAVAILABLE, message.to_owned()));
         };
-        let mut more = MoreLines::new(body, max, permit);
-        let mut request = Request::from_parts(head, more.read().await?);
+        let mut more = MoreLines::new(body, self.config.max_request_bytes, permit);
+        let first_lines = self.runtime.timeout(self.config.timeout, more.read()).await;
+        let first_lines = first_lines.map_err(|_| uploads::too_late(self.config.timeout))??;
+        let mut request = Request::from_parts(head, first_lines);
         more.attach(&self.runtime, &mut request);
-        Ok(request)
+        Ok((request, None))
     }
 
     async fn handle(&self, head: Head, body: Incoming) -> Result<Response, Refusal> {
+        // The body comes before the turn, so that a client that stops sending keeps no turn from others.
+        let (request, upload_permit) = self.read(head, body).await?;
+
         let timeout = self.config.timeout;
         let late = |status, what: &str| (status, format!("{what} within {} ms", timeout.as_millis()));
         let Ok(Ok(permit)) = self.runtime.timeout(timeout, self.requests.clone().acquire_owned()).await
@@ -288,13 +318,13 @@ impl Port {
             let message = "Too many requests are in progress (milena.http.max.requests)";
             return Err((StatusCode::SERVICE_UNAVAILABLE, message.to_owned()));
         };
-        let request = self.runtime.timeout(timeout, self.read(head, body)).await;
-        let request = request.map_err(|_| late(StatusCode::REQUEST_TIMEOUT, "The body did not arrive"))??;
+
         let (service, (sender, receiver)) = (self.service.clone(), oneshot::channel());
         self.runtime.spawn(Lane::Data, "http request", async move {
             // sending fails if the client has gone
             let _ = sender.send(service.call(request).await);
             drop(permit);
+            drop(upload_permit);
         });
         let answer = self.runtime.timeout(timeout, receiver).await.ok().and_then(Result::ok);
         answer.ok_or_else(|| {
@@ -306,16 +336,6 @@ impl Port {
 /// Reads a body of at most `max` bytes. One that announces more is refused before it is read.
 pub(crate) async fn read_body(mut body: Incoming, max: usize) -> Result<Bytes, Refusal> {
     let mut bytes = Vec::new();
-    loop {
-        if body.size_hint().lower().saturating_add(bytes.len() as u64) > max as u64 {
-            return Err((StatusCode::PAYLOAD_TOO_LARGE, format!("The body has more than {max} bytes")));
-        }
-        match body.frame().await {
-            None => return Ok(bytes.into()),
-            Some(Ok(frame)) => bytes.extend_from_slice(&frame.into_data().unwrap_or_default()),
-            Some(Err(error)) => {
-                return Err((StatusCode::BAD_REQUEST, format!("The body is broken: {error}")));
-            }
-        }
-    }
+    uploads::read_beyond(&mut body, &mut bytes, max, max).await?;
+    Ok(bytes.into())
 }

@@ -1,8 +1,17 @@
 //! The server and the client over loopback.
 
+mod hosts;
+mod stalls;
+
+use std::convert::Infallible;
+use std::pin::Pin;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
+use bytes::Bytes;
+use hyper::body::{Body, Frame};
+use hyper::client::conn::http2::SendRequest;
 use milena_config::{Endpoint, HttpConfig, Settings, parse_properties};
 use milena_host::{Host, HostOptions};
 use milena_runtime::io::{AsyncReadExt, AsyncWriteExt};
@@ -42,6 +51,41 @@ impl Running {
     async fn status(&self, line: &str, rest: &str) -> u16 {
         self.raw(line, rest).await[9..12].parse().unwrap()
     }
+
+    async fn http2(&self) -> SendRequest<EmptyBody> {
+        let stream = stream::Stream::new(self.0.network.connect("127.0.0.1", self.1).await.unwrap());
+        let handshake = hyper::client::conn::http2::handshake(http2::Spawner(self.0.clone()), stream);
+        let (client, connection) = handshake.await.unwrap();
+        self.0.spawn(milena_runtime::Lane::Data, "client", async { drop(connection.await) });
+        client
+    }
+}
+
+/// A body without bytes, which may never end.
+struct EmptyBody {
+    ends: bool,
+}
+
+impl EmptyBody {
+    fn ended() -> EmptyBody {
+        EmptyBody { ends: true }
+    }
+
+    fn stalled() -> EmptyBody {
+        EmptyBody { ends: false }
+    }
+}
+
+impl Body for EmptyBody {
+    type Data = Bytes;
+    type Error = Infallible;
+
+    fn poll_frame(
+        self: Pin<&mut Self>,
+        _: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+        if self.ends { Poll::Ready(None) } else { Poll::Pending }
+    }
 }
 
 fn with_server(settings: &str, test: impl AsyncFnOnce(Running)) {
@@ -69,20 +113,23 @@ fn only_the_right_password_is_let_in() {
 
 #[test]
 fn pages_of_other_sites_cannot_make_changes() {
-    with_server("milena.http.allowed.origins=https://ui.test", async |server| {
-        for (headers, status) in [
-            ("Host: other.test", 200),
-            ("Host: localhost:1\nOrigin: http://localhost:1", 200),
-            ("Host: localhost:1\nOrigin: https://ui.test", 200),
-            ("Host: localhost:1\nOrigin: http://localhost:2", 403),
-            ("Host: localhost:1\nOrigin: null", 403),
-            ("Host: other.test\nOrigin: http://other.test", 403),
-            ("Sec-Fetch-Site: cross-site", 403),
-        ] {
-            assert_eq!(server.status("POST /", &format!("{headers}\n\n")).await, status, "{headers}");
-            assert_eq!(server.status("GET /", &format!("{headers}\n\n")).await, 200);
-        }
-    });
+    with_server(
+        "milena.http.allowed.origins=https://ui.test\nmilena.http.allowed.hosts=other.test",
+        async |server| {
+            for (headers, status) in [
+                ("Host: other.test", 200),
+                ("Host: localhost:1\nOrigin: http://localhost:1", 200),
+                ("Host: localhost:1\nOrigin: https://ui.test", 200),
+                ("Host: localhost:1\nOrigin: http://localhost:2", 403),
+                ("Host: localhost:1\nOrigin: null", 403),
+                ("Host: other.test\nOrigin: http://other.test", 403),
+                ("Sec-Fetch-Site: cross-site", 403),
+            ] {
+                assert_eq!(server.status("POST /", &format!("{headers}\n\n")).await, status, "{headers}");
+                assert_eq!(server.status("GET /", &format!("{headers}\n\n")).await, 200);
+            }
+        },
+    );
 }
 
 #[test]
@@ -191,7 +238,7 @@ fn http2_requests_share_a_connection_and_end_one_by_one() {
         let requests = async {
             let mut bodies = Vec::new();
             for _ in 0..2 {
-                let request = hyper::Request::get("http://localhost/").body(Empty::<bytes::Bytes>::new());
+                let request = hyper::Request::get("http://localhost/").body(Empty::<Bytes>::new());
                 let mut body = client.send_request(request.unwrap()).await.unwrap().into_body();
                 assert_eq!(body.frame().await.unwrap().unwrap().into_data().unwrap(), "first");
                 bodies.push(body);
