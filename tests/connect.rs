@@ -3,6 +3,8 @@
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
 
+#[path = "connect/confinement.rs"]
+mod confinement;
 mod support;
 
 use std::fs;

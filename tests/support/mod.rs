@@ -107,6 +107,11 @@ impl Starting {
         Starting(Server { child, address: String::new(), lines, said: Vec::new(), errors })
     }
 
+    /// The process, for a command that does not print a broker's address.
+    pub fn started(self) -> Server {
+        self.0
+    }
+
     /// Waits until the process prints its address.
     pub fn serves(self) -> Server {
         let Starting(mut server) = self;

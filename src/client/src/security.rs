@@ -80,9 +80,18 @@ impl SecuritySettings {
 
     /// Checks the values, and reads the key store and the trust store.
     pub async fn load(&self, runtime: &Runtime) -> Result<Security, InvalidSecurity> {
+        self.load_with_tokens_from(runtime, runtime).await
+    }
+
+    /// Like [`SecuritySettings::load`], but OAuth tokens are read through `tokens`, whose storage may be confined.
+    pub async fn load_with_tokens_from(
+        &self,
+        runtime: &Runtime,
+        tokens: &Runtime,
+    ) -> Result<Security, InvalidSecurity> {
         self.parse()?;
         let security = ClientSecurity::from_properties(runtime, &self.0).await.map_err(invalid)?;
-        Ok(security.map_sasl(|sasl| milena_oauth::attach(runtime, sasl)).map_err(invalid)?.into())
+        Ok(security.map_sasl(|sasl| milena_oauth::attach(tokens, sasl)).map_err(invalid)?.into())
     }
 }
 

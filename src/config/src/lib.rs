@@ -39,6 +39,7 @@ mod providers;
 mod quorum;
 mod registry;
 mod replication;
+mod restricted_paths;
 mod security;
 mod server;
 mod settings;
@@ -72,6 +73,7 @@ pub use providers::{ConfigSources, resolve_providers};
 pub use quorum::QuorumConfig;
 pub use registry::{RegistryConfig, SubjectStrategy};
 pub use replication::ReplicationConfig;
+pub use restricted_paths::{AllowList, ForbiddenPath, PathRules};
 pub use security::{
     AuthorizerSettings, ClientAuth, ClientSecuritySettings, ListenerSecuritySettings, QuotaWindow,
     SaslSettings, Secret, SecurityConfig, TlsSettings, TokenSettings,

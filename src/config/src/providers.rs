@@ -17,6 +17,12 @@ pub trait ConfigSources {
     /// The content of the file at `path`. `None` if there is no regular file. The error is the system's
     /// message.
     fn file(&self, path: &str) -> Result<Option<Vec<u8>>, String>;
+    /// Like `file`, for a path from a request, which must obey `rules`. The default ignores them: it is for
+    /// sources that hold only what every connector may read.
+    fn file_within(&self, path: &str, rules: &crate::PathRules) -> Result<Option<Vec<u8>>, String> {
+        let _ = rules;
+        self.file(path)
+    }
 }
 
 /// Replaces the variables in the values of `settings`, and reads the passwords whose files the variables
@@ -125,8 +131,15 @@ impl AllowedPaths {
         paths.map(absolute).collect::<Result<_, _>>().map(AllowedPaths)
     }
 
-    fn has(&self, path: &str) -> bool {
-        self.0.is_empty() || (path.starts_with('/') && self.0.iter().any(|one| normal(path).starts_with(one)))
+    /// The path to open for `path`, if it is allowed. As in Kafka, that is the one that was checked: after a
+    /// link to a directory, the system would take `..` to another place.
+    fn admit(&self, path: &str) -> Option<String> {
+        if self.0.is_empty() {
+            return Some(path.to_owned());
+        }
+        let names = normal(path);
+        let is_allowed = path.starts_with('/') && self.0.iter().any(|allowed| names.starts_with(allowed));
+        is_allowed.then(|| format!("/{}", names.join("/")))
     }
 }
 
@@ -218,9 +231,9 @@ impl Kind {
     fn get(&self, variable: &Variable<'_>, sources: &dyn ConfigSources) -> Result<String, Missing> {
         let Variable { path, key, provider, .. } = variable;
         let unset = |reason: String| Err(Missing::Unset(reason));
-        let allowed = |paths: &AllowedPaths| match paths.has(path) {
-            true => Ok(()),
-            false => Err(Missing::Unset(format!(
+        let allowed = |paths: &AllowedPaths| match paths.admit(path) {
+            Some(admitted) => Ok(admitted),
+            None => Err(Missing::Unset(format!(
                 "config.providers.{provider}.param.allowed.paths does not allow {path}"
             ))),
         };
@@ -239,7 +252,7 @@ impl Kind {
                 None => unset(format!("the environment variable {key} is not set")),
             },
             Kind::File(paths) => {
-                allowed(paths)?;
+                let path = &allowed(paths)?;
                 let bytes =
                     sources.file(path).map_err(|error| Missing::Unreadable(format!("{path}: {error}")))?;
                 let bytes = bytes.ok_or_else(|| Missing::Unreadable(format!("there is no file {path}")))?;
@@ -251,7 +264,7 @@ impl Kind {
                 }
             }
             Kind::Directory(paths) => {
-                allowed(paths)?;
+                let path = allowed(paths)?;
                 let file = format!("{path}/{key}");
                 let bytes = match key.contains('/') || matches!(*key, "" | "." | "..") {
                     true => None,
@@ -378,6 +391,15 @@ mod tests {
                 .to_string()
                 .starts_with("f line 2: `config.providers.v.class`: Milena supports")
         );
+    }
+
+    #[test]
+    fn the_path_that_was_checked_is_opened() {
+        let paths = "config.providers.file.param.allowed.paths=/secrets\n\
+            config.providers.dir.param.allowed.paths=/secrets\n";
+        let value = "${file:/secrets/link/../all.properties:data},${dir:/secrets/link/..:data}";
+        let config = load(&format!("{PROVIDERS}{paths}log.dirs={value}")).unwrap();
+        assert_eq!(config.log_dirs, ["/from/file", "/from/directory"]);
     }
 
     #[test]

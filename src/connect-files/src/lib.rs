@@ -8,7 +8,7 @@ mod source;
 use std::sync::Arc;
 
 use milena_connect_api::{Context, Error, Open, Plugin, Result};
-use milena_runtime::{Disk, io};
+use milena_runtime::{Disk, ForbiddenPath, io};
 
 /// The connectors of this crate.
 pub fn plugins() -> Vec<Plugin> {
@@ -42,9 +42,12 @@ pub fn plugins() -> Vec<Plugin> {
     ]
 }
 
-/// A full disk or a missing right can be mended while the task waits.
-fn retriable(error: io::Error) -> Error {
-    Error::Retriable(error.to_string())
+/// A full disk or a missing right can be mended while the task waits. A path that the worker forbids fails it.
+fn task_error(error: io::Error) -> Error {
+    match ForbiddenPath::of(&error) {
+        Some(_) => Error::Fatal(error.to_string()),
+        None => Error::Retriable(error.to_string()),
+    }
 }
 
 /// The directory of the key `file`, and the name in it.
@@ -55,7 +58,7 @@ async fn attach_parent(context: &Context) -> Result<(Arc<dyn Disk>, String)> {
         Some(parts) => parts,
         None => (".", path),
     };
-    Ok((context.runtime.storage.attach(directory, false).await.map_err(retriable)?, name.to_owned()))
+    Ok((context.runtime.storage.attach(directory, false).await.map_err(task_error)?, name.to_owned()))
 }
 
 /// FNV-1a. Its results are stored in offsets and file names, so it must never change.

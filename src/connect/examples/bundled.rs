@@ -8,7 +8,7 @@
 
 use std::sync::Arc;
 
-use milena_config::{ConfigSources, read_properties};
+use milena_config::{ConfigSources, PathRules, read_properties};
 use milena_connect::{Worker, WorkerConfig};
 
 struct ThisMachine;
@@ -20,6 +20,10 @@ impl ConfigSources for ThisMachine {
 
     fn file(&self, path: &str) -> Result<Option<Vec<u8>>, String> {
         std::fs::read(path).map(Some).map_err(|error| error.to_string())
+    }
+
+    fn file_within(&self, path: &str, rules: &PathRules) -> Result<Option<Vec<u8>>, String> {
+        milena_host::read_confined(path, rules).map_err(|error| error.to_string())
     }
 }
 

@@ -8,12 +8,15 @@
 //! Workers share only their topics (`store`) and a group (`group`); they never call each other. Any of them answers
 //! a request (`rest`) and changes the configurations (`change`). The leader of the group spreads the tasks
 //! (`assignment`), each worker runs its share (`supervisor`, `task`) and publishes their states (`reporter`).
+//! Connectors come from requests, so they reach only some files and variables (`confinement`, `own_secrets`).
 
 mod assignment;
 mod change;
 mod clients;
+mod confinement;
 mod failure;
 mod group;
+mod own_secrets;
 mod plugins;
 mod reporter;
 mod rest;
@@ -30,6 +33,7 @@ mod topic_pattern;
 mod validate;
 mod worker;
 
+pub use own_secrets::OwnSecrets;
 pub use settings::{StartError, WorkerConfig};
 pub use worker::Worker;
 

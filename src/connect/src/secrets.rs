@@ -2,9 +2,11 @@
 
 use std::sync::Arc;
 
-use milena_config::{ConfigError, ConfigSources, Origin, Setting, resolve_providers};
+use milena_config::{AllowList, ConfigError, ConfigSources, Origin, PathRules, Setting, resolve_providers};
 use milena_connect_api::{Config, Problem};
 use milena_runtime::Runtime;
+
+use crate::own_secrets::OwnSecrets;
 
 /// The providers of a worker.
 #[derive(Clone)]
@@ -12,6 +14,30 @@ pub(crate) struct Providers {
     /// The keys that start with `config.providers`.
     settings: Vec<Setting>,
     sources: Arc<dyn ConfigSources + Send + Sync>,
+    /// `None` while they resolve the worker's own settings.
+    limits: Option<Arc<Limits>>,
+}
+
+/// What the variables of a connector may read.
+struct Limits {
+    rules: PathRules,
+    own_secrets: OwnSecrets,
+}
+
+/// Sources whose files obey rules.
+struct Confined<'a> {
+    sources: &'a dyn ConfigSources,
+    rules: PathRules,
+}
+
+impl ConfigSources for Confined<'_> {
+    fn variable(&self, name: &str) -> Option<String> {
+        self.sources.variable(name)
+    }
+
+    fn file(&self, path: &str) -> Result<Option<Vec<u8>>, String> {
+        self.sources.file_within(path, &self.rules)
+    }
 }
 
 /// Neither files nor environment variables.
@@ -57,7 +83,12 @@ impl Providers {
     pub fn new(all: &[Setting], sources: Arc<dyn ConfigSources + Send + Sync>) -> Result<Providers, String> {
         let own = all.iter().filter(|setting| setting.key.starts_with("config.providers")).cloned().collect();
         let settings = resolve_providers(own, &*sources).map_err(|error| error.to_string())?;
-        Ok(Providers { settings, sources })
+        Ok(Providers { settings, sources, limits: None })
+    }
+
+    /// From now on the providers resolve the configurations of connectors, and keep to these limits.
+    pub fn confine(&mut self, rules: PathRules, own_secrets: OwnSecrets) {
+        self.limits = Some(Arc::new(Limits { rules, own_secrets }));
     }
 
     /// Like `resolve`, but reads files outside the threads of tasks.
@@ -101,18 +132,54 @@ impl Providers {
     /// `None` if `variable` names no provider, as in `${topic}`.
     fn value(&self, variable: &str) -> Result<Option<String>, String> {
         let inner = variable.strip_prefix("${").and_then(|rest| rest.strip_suffix('}'));
-        let Some((provider, _)) = inner.and_then(|inner| inner.split_once(':')) else { return Ok(None) };
-        let names = self.settings.iter().rfind(|setting| setting.key == "config.providers");
-        if !names.is_some_and(|names| names.value.split(',').any(|name| name.trim() == provider)) {
+        let Some((provider, reference)) = inner.and_then(|inner| inner.split_once(':')) else {
+            return Ok(None);
+        };
+        if !self.list("config.providers").contains(&provider) {
             return Ok(None);
         }
+
+        let confined = self.confined_sources(provider, reference)?;
+        let sources: &dyn ConfigSources = match &confined {
+            Some(confined) => confined,
+            None => &*self.sources,
+        };
+
         let mut settings = self.settings.clone();
         settings.push(Setting { key: String::new(), value: variable.to_owned(), origin: Origin::Default });
-        match resolve_providers(settings, &*self.sources).map(|mut settings| settings.pop()) {
+        match resolve_providers(settings, sources).map(|mut settings| settings.pop()) {
             Ok(Some(Setting { value, origin: Origin::Provided { .. }, .. })) => Ok(Some(value)),
             Ok(_) => Err(format!("the provider {provider} has no such value, or may not read it")),
             Err(ConfigError::Variable { reason, .. }) => Err(reason),
             Err(error) => Err(error.to_string()),
         }
+    }
+
+    /// What `provider` reads `reference`, which is `[path:]key`, from. `None` if there are no limits.
+    fn confined_sources(&self, provider: &str, reference: &str) -> Result<Option<Confined<'_>>, String> {
+        let Some(limits) = &self.limits else { return Ok(None) };
+
+        // Only environment variables have no path.
+        let (path, name) = reference.split_once(':').unwrap_or(("", reference));
+        if path.is_empty() && limits.own_secrets.has_variable(name) {
+            return Err(format!("the environment variable {name} is part of the server's own configuration"));
+        }
+
+        // A provider's own list takes the place of the worker's. The provider has compared it with the path as
+        // written; here it also holds for the place that links lead to.
+        let mut rules = limits.rules.clone();
+        let key = format!("config.providers.{provider}.param.allowed.paths");
+        let paths: Vec<String> = self.list(&key).into_iter().map(str::to_owned).collect();
+        if !paths.is_empty() {
+            rules.allowed = Some(AllowList { key, paths });
+        }
+        Ok(Some(Confined { sources: &*self.sources, rules }))
+    }
+
+    fn list(&self, key: &str) -> Vec<&str> {
+        let Some(setting) = self.settings.iter().rfind(|setting| setting.key == key) else {
+            return Vec::new();
+        };
+        setting.value.split(',').map(str::trim).filter(|item| !item.is_empty()).collect()
     }
 }

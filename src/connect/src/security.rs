@@ -5,6 +5,17 @@ use milena_client::SecuritySettings;
 use milena_config::{Origin, Setting};
 use milena_connect_api::{Config, Problem};
 
+const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";
+
+/// The keys that hold what a client shows to a token endpoint.
+const CREDENTIALS: [&str; 5] = [
+    "sasl.jaas.config",
+    "sasl.username",
+    "sasl.password",
+    "sasl.oauthbearer.client.credentials.client.id",
+    "sasl.oauthbearer.client.credentials.client.secret",
+];
+
 /// The clients of a connector. Their names are the prefixes of their keys.
 #[derive(Clone, Copy)]
 pub(crate) enum Role {
@@ -14,7 +25,7 @@ pub(crate) enum Role {
 }
 
 impl Role {
-    const ALL: [Role; 3] = [Role::Producer, Role::Consumer, Role::Admin];
+    pub const ALL: [Role; 3] = [Role::Producer, Role::Consumer, Role::Admin];
 
     fn name(self) -> &'static str {
         match self {
@@ -34,7 +45,26 @@ impl Role {
         // a client that is set up apart must not get the worker's certificate or password
         let is_apart = of_role.properties().contains_key("security.protocol");
         let base = if is_apart { SecuritySettings::default() } else { settings(worker) };
-        Some(base.overridden_by(&of_role).overridden_by(&overrides))
+        let mut inherited = base.overridden_by(&of_role);
+
+        // The worker's client secret goes only to the worker's own token endpoint.
+        if self.own_token_url(worker, connector).is_some() {
+            let others =
+                inherited.properties().iter().filter(|(key, _)| !CREDENTIALS.contains(&key.as_str()));
+            inherited = others.collect();
+        }
+        Some(inherited.overridden_by(&overrides))
+    }
+
+    /// The key with which a connector sets the token endpoint of this client.
+    pub fn token_url_key(self) -> String {
+        format!("{}.override.{TOKEN_URL}", self.name())
+    }
+
+    /// The token endpoint that `connector` sets for this client, unless it is the worker's.
+    pub fn own_token_url<'c>(self, worker: &Config, connector: &'c Config) -> Option<&'c str> {
+        let of_worker = worker.get(&format!("{}.{TOKEN_URL}", self.name())).or(worker.get(TOKEN_URL));
+        connector.get(&self.token_url_key()).filter(|url| Some(*url) != of_worker)
     }
 }
 
@@ -66,6 +96,24 @@ pub(crate) fn https(worker: &Config, origin: &Origin) -> Vec<Setting> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_workers_credentials_go_only_to_its_own_token_endpoint() {
+        let worker: Config = [
+            (TOKEN_URL, "https://login.test/token"),
+            ("sasl.jaas.config", "clientSecret=hunter2"),
+            ("producer.sasl.oauthbearer.client.credentials.client.secret", "hunter2"),
+        ]
+        .into_iter()
+        .collect();
+        let secrets_sent_to = |url: &str| {
+            let connector: Config = [(format!("producer.override.{TOKEN_URL}"), url)].into_iter().collect();
+            let settings = Role::Producer.security(&worker, &connector).unwrap();
+            settings.properties().values().filter(|value| value.contains("hunter2")).count()
+        };
+        assert_eq!(secrets_sent_to("https://login.test/token"), 2);
+        assert_eq!(secrets_sent_to("https://other.test/token"), 0);
+    }
 
     #[test]
     fn a_client_inherits_from_the_worker_unless_it_names_its_protocol() {

@@ -10,6 +10,7 @@ use milena_connect_api::{Config, Error, Key, KeyType, Problem};
 use milena_connect_convert::{Converter, DEFAULT_HEADER_CONVERTER};
 
 use crate::clients::{self, ClientSettings};
+use crate::own_secrets::OwnSecrets;
 use crate::secrets::{NoSources, Providers};
 use crate::security;
 
@@ -17,6 +18,9 @@ const JSON: &str = "org.apache.kafka.connect.json.JsonConverter";
 
 /// The connector classes that a worker does not offer.
 pub(crate) const DISABLED: &str = "milena.disabled.connectors";
+
+/// The directories and files that connectors may reach.
+pub(crate) const ALLOWED_PATHS: &str = "milena.connect.allowed.paths";
 
 const fn key(name: &'static str, kind: KeyType) -> Key {
     Key::optional(name, kind, "")
@@ -53,6 +57,7 @@ const KEYS: &[Key] = &[
     key("connector.client.config.override.policy", KeyType::String).one_of(&["All", "None"]).or("All"),
     key("config.providers", KeyType::List),
     key(DISABLED, KeyType::List),
+    key(ALLOWED_PATHS, KeyType::List),
 ];
 
 /// Keys below these belong to converters, providers, topics and the HTTP server.
@@ -94,6 +99,11 @@ pub struct WorkerConfig {
     pub warnings: Vec<String>,
     /// A login that replaces `bootstrap` and the keys `security.protocol`, `ssl.*` and `sasl.*`.
     pub login: Option<ClusterLogin>,
+    /// `milena.connect.allowed.paths`: what file connectors and config providers may reach for a connector. `None`:
+    /// everything, or nothing if the worker logs in to a cluster without an authorizer.
+    pub allowed_paths: Option<Vec<String>>,
+    /// What no connector may reach. It starts with the files that the settings come from or name.
+    pub own_secrets: OwnSecrets,
     pub(crate) values: Config,
     pub(crate) http: HttpConfig,
     pub(crate) providers: Providers,
@@ -122,18 +132,26 @@ impl WorkerConfig {
         sources: Arc<dyn ConfigSources + Send + Sync>,
     ) -> Result<WorkerConfig, StartError> {
         let providers = Providers::new(&settings, sources).map_err(StartError)?;
+        let mut own_secrets = OwnSecrets::default();
+        for setting in &settings {
+            if let Origin::File { name, .. } = &setting.origin {
+                own_secrets.paths.insert(name.to_string());
+            }
+        }
+
         let written: Config = settings.into_iter().map(|setting| (setting.key, setting.value)).collect();
         let resolved = providers.resolve(&written);
         let config = match resolved.problems.first() {
             Some(problem) => Err(problem.clone().into()),
-            None => WorkerConfig::of(resolved.config.with_defaults(KEYS), providers),
+            None => WorkerConfig::of(resolved.config.with_defaults(KEYS), providers, own_secrets),
         };
         config.map_err(|error| StartError(resolved.secrets.hide(&error.to_string())))
     }
 
-    fn of(values: Config, providers: Providers) -> Result<WorkerConfig, Error> {
+    fn of(values: Config, providers: Providers, mut own_secrets: OwnSecrets) -> Result<WorkerConfig, Error> {
         let mut problems = values.problems("", KEYS);
         problems.extend(unsupported_extensions(&values));
+        problems.extend(misspelt_allowed_paths(&values));
         problems.extend(security::problems(&values, &Config::default(), ""));
         problems.extend(ClientSettings::default().apply(&values, "").invalid);
         problems.extend(Converter::problems(&values));
@@ -141,6 +159,12 @@ impl WorkerConfig {
             return Err(problem.into());
         }
         security::settings(&values).parse().map_err(|error| Error::Fatal(error.to_string()))?;
+
+        for (key, value) in &values.0 {
+            own_secrets.add_named_by(key, value);
+        }
+        let allowed_paths = values.list(ALLOWED_PATHS).into_iter().map(str::to_owned).collect();
+
         let millis = |key| values.parse(key).map(Duration::from_millis);
         let config = WorkerConfig {
             bootstrap: items(&values, "bootstrap.servers", broker)?,
@@ -150,6 +174,8 @@ impl WorkerConfig {
             },
             warnings: values.0.keys().filter(|key| !has_effect(key)).map(|key| ignored(key)).collect(),
             login: None,
+            allowed_paths: values.get(ALLOWED_PATHS).is_some().then_some(allowed_paths),
+            own_secrets,
             http: http(&values)?,
             providers,
             group: values.parse("group.id")?,
@@ -260,6 +286,16 @@ fn unsupported_extensions(values: &Config) -> Option<Problem> {
     let reason =
         "REST extensions are not supported; requests log in as Kafka users, or as those of milena.http.users";
     values.get(KEY).filter(|_| !values.list(KEY).is_empty()).map(|value| Problem::invalid(KEY, value, reason))
+}
+
+/// Ignoring a key that was meant as the list would leave every path open.
+fn misspelt_allowed_paths(values: &Config) -> Option<Problem> {
+    let is_misspelt = |key: &&String| {
+        let folded = key.to_ascii_lowercase();
+        *key != ALLOWED_PATHS && folded.starts_with("milena.") && folded.contains("path")
+    };
+    let key = values.0.keys().find(is_misspelt)?;
+    Some(Problem::new(key, format!("`{key}` is not a key of the worker; did you mean `{ALLOWED_PATHS}`?")))
 }
 
 fn is_under_prefix(key: &str) -> bool {

@@ -72,6 +72,7 @@ fn a_worker_refuses_what_it_cannot_do_and_names_what_it_ignores() {
         ("listeners=http://:8083\nmilena.http.ssl.keystore.location=a.pem", "must be https"),
         ("rest.extension.classes=a.BasicAuth", "milena.http.users"),
         ("milena.http.user=ann:x", "is not a key"),
+        ("milena.connect.allowed.path=/data", "did you mean `milena.connect.allowed.paths`"),
         ("value.converter=a.Missing", "could not be found"),
         ("producer.linger.ms=soon", "Not a number"),
         ("status.storage.topic=connect-offsets", "must differ"),

@@ -26,7 +26,7 @@ use crate::store::offsets::SourceOffsets;
 use crate::store::statuses::Statuses;
 use crate::supervisor::Running;
 use crate::validate::OFFSETS_TOPIC;
-use crate::{group, reporter, supervisor};
+use crate::{confinement, group, reporter, supervisor};
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Readers of a compacted topic must see each tombstone before it is removed.
@@ -43,6 +43,8 @@ pub struct Worker {
 
 pub(crate) struct Inner {
     pub runtime: Runtime,
+    /// The same runtime, for paths that the configuration of a connector names.
+    pub confined: Runtime,
     pub config: WorkerConfig,
     pub plugins: Plugins,
     pub login: ClusterLogin,
@@ -191,9 +193,15 @@ impl Inner {
         let offsets = Arc::new(Store::open(runtime, &client, &config.offsets).await?);
         let statuses = Store::open(runtime, &client, &config.statuses).await?;
         configs.catch_up().await?;
+
+        let rules = confinement::rules(config, login, &client).await?;
+        let mut config = config.clone();
+        config.providers.confine(rules.clone(), config.own_secrets.clone());
+
         Ok(Inner {
             runtime: runtime.clone(),
-            config: config.clone(),
+            confined: confinement::confine(runtime, rules)?,
+            config,
             plugins: plugins.clone(),
             login: login.clone(),
             client,
@@ -212,7 +220,9 @@ impl Inner {
         let Some(own) = role.security(&self.config.values, connector) else {
             return Ok(self.login.client(&self.runtime, settings.clone()));
         };
-        let security = own.load(&self.runtime).await.map_err(|error| Error::Fatal(error.to_string()))?;
+        let security =
+            own.load_with_tokens_from(&self.runtime, self.runtime_for_tokens(role, connector)).await;
+        let security = security.map_err(|error| Error::Fatal(error.to_string()))?;
         Ok(Client::with_security(&self.runtime, self.login.bootstrap.clone(), settings.clone(), security))
     }
 

@@ -36,7 +36,7 @@ impl HostDisk {
 
     /// The file system path of `path`. The paths come from validated names, but one that would leave the
     /// directory is still rejected.
-    fn locate(&self, path: &str) -> io::Result<PathBuf> {
+    pub(crate) fn locate(&self, path: &str) -> io::Result<PathBuf> {
         let inside = Path::new(path).components().all(|part| matches!(part, Component::Normal(_)));
         if inside {
             Ok(self.root.join(path))

@@ -8,6 +8,7 @@
 
 mod application;
 mod clock;
+mod confined;
 mod disk;
 mod entropy;
 mod file;
@@ -18,6 +19,7 @@ mod lock;
 mod network;
 mod open_files;
 mod panics;
+mod real_path;
 mod signals;
 mod stalls;
 mod storage;
@@ -26,5 +28,6 @@ mod sync_choice;
 mod sync_group;
 
 pub use application::current;
+pub use confined::read_confined;
 pub use lanes::{Host, HostOptions};
 pub use signals::{ShutdownSignal, ShutdownSignals};

@@ -5,9 +5,10 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use milena_runtime::{BoxFuture, Disk, Entry, Storage};
+use milena_runtime::{BoxFuture, Disk, Entry, PathRules, Storage};
 use tokio::task::spawn_blocking;
 
+use crate::confined::ConfinedStorage;
 use crate::disk::{self, HostDisk};
 use crate::jobs;
 use crate::lock::{self, DirectoryLock};
@@ -36,6 +37,10 @@ impl Storage for FileStorage {
             }
             Ok(Arc::new(HostDisk::new(path, None)) as Arc<dyn Disk>)
         })
+    }
+
+    fn confined(&self, rules: PathRules) -> Option<Arc<dyn Storage>> {
+        Some(Arc::new(ConfinedStorage(Arc::new(rules))))
     }
 
     fn peek<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<Option<Vec<Entry>>>> {

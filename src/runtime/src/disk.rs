@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::BoxFuture;
 use crate::io::Result;
+use crate::{BoxFuture, PathRules};
 
 /// Mounts log directories.
 pub trait Storage: Send + Sync + 'static {
@@ -26,6 +26,18 @@ pub trait Storage: Send + Sync + 'static {
     fn attach<'a>(&'a self, path: &'a str, create: bool) -> BoxFuture<'a, Result<Arc<dyn Disk>>> {
         let _ = create;
         self.mount(path)
+    }
+    /// A storage for paths that come from requests. It only attaches directories, and each call that would break
+    /// `rules` fails with a [`crate::ForbiddenPath`]. `None` if this storage cannot enforce rules.
+    fn confined(&self, rules: PathRules) -> Option<Arc<dyn Storage>> {
+        let _ = rules;
+        None
+    }
+    /// Fails if the rules of a [confined](Storage::confined) storage refuse `path` at this moment. It need not
+    /// exist. This only gives an early message: every later call checks again.
+    fn check_path<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<()>> {
+        let _ = path;
+        Box::pin(async { Ok(()) })
     }
 }
 

@@ -10,7 +10,7 @@ use milena_runtime::{Disk, io};
 use super::output::Output;
 use super::render::{Rendered, Renderer};
 use crate::keys::Format;
-use crate::retriable;
+use crate::task_error;
 
 /// With more series than this, a task flushes and forgets them all; each then starts a new file.
 const OUTPUTS_MAX: usize = 10_000;
@@ -32,7 +32,7 @@ struct DirectorySink {
 pub async fn open(context: Context) -> Result<Box<dyn Sink>> {
     let directory = context.config.get("directory").unwrap_or("");
     Ok(Box::new(DirectorySink {
-        disk: context.runtime.storage.attach(directory, true).await.map_err(retriable)?,
+        disk: context.runtime.storage.attach(directory, true).await.map_err(task_error)?,
         renderer: Renderer::new(&context.config)?,
         roll_bytes: context.config.parse("roll.bytes")?,
         roll_time: Duration::from_millis(context.config.parse("roll.ms")?),
@@ -96,14 +96,14 @@ impl Sink for DirectorySink {
                 self.flush().await?;
                 self.outputs.clear();
             }
-            self.write(values).await.map_err(retriable)
+            self.write(values).await.map_err(task_error)
         })
     }
 
     fn flush(&mut self) -> BoxFuture<'_, Result<()>> {
         Box::pin(async {
             for output in self.outputs.values_mut() {
-                output.flush().await.map_err(retriable)?;
+                output.flush().await.map_err(task_error)?;
             }
             Ok(())
         })

@@ -6,7 +6,7 @@ use milena_connect_api::{BoxFuture, Context, Result, Sink, SinkRecord};
 use milena_connect_convert::to_java_string;
 use milena_runtime::{Disk, File, Open, io};
 
-use crate::{attach_parent, retriable};
+use crate::{attach_parent, task_error};
 
 struct StreamSink {
     disk: Arc<dyn Disk>,
@@ -15,7 +15,7 @@ struct StreamSink {
 
 pub async fn open(context: Context) -> Result<Box<dyn Sink>> {
     let (disk, name) = attach_parent(&context).await?;
-    let file = open_at_new_line(&*disk, &name).await.map_err(retriable)?;
+    let file = open_at_new_line(&*disk, &name).await.map_err(task_error)?;
     Ok(Box::new(StreamSink { disk, file }))
 }
 
@@ -40,12 +40,12 @@ impl Sink for StreamSink {
                 text.push('\n');
             }
             // the length is asked each time, since log rotation may have truncated the file
-            let length = self.file.len().await.map_err(retriable)?;
-            self.file.write_at(length, &[text.into()]).await.map_err(retriable)
+            let length = self.file.len().await.map_err(task_error)?;
+            self.file.write_at(length, &[text.into()]).await.map_err(task_error)
         })
     }
 
     fn flush(&mut self) -> BoxFuture<'_, Result<()>> {
-        Box::pin(async { self.disk.sync(&self.file).await.map_err(retriable) })
+        Box::pin(async { self.disk.sync(&self.file).await.map_err(task_error) })
     }
 }

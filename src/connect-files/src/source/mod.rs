@@ -13,13 +13,13 @@ use milena_connect_api::{
     Batch, BoxFuture, Config, Context, Data, Error, Record, Result, Schema, Source, SourceOffset, Type,
 };
 use milena_runtime::io::ErrorKind;
-use milena_runtime::{Disk, EntryKind, Open, Runtime};
+use milena_runtime::{Disk, EntryKind, ForbiddenPath, Open, Runtime};
 use milena_types::Instant;
 use reader::{Options, Progress, Reader};
 use serde_json::json;
 
 use crate::keys::{self, Format};
-use crate::{attach_parent, hash, retriable};
+use crate::{attach_parent, hash, task_error};
 
 /// The most files of one task.
 const FILES_MAX: usize = 100_000;
@@ -38,6 +38,8 @@ struct Tracked {
     seen: Option<(u64, Instant)>,
     /// The length at which a problem was logged.
     reported: Option<u64>,
+    /// Whether it was logged that the worker forbids the file.
+    was_forbidden: bool,
 }
 
 struct FileSource {
@@ -74,7 +76,7 @@ pub async fn open_stream(context: Context) -> Result<Box<dyn Source>> {
 
 pub async fn open_directory(context: Context) -> Result<Box<dyn Source>> {
     let directory = context.config.get("directory").unwrap_or("");
-    let disk = context.runtime.storage.attach(directory, false).await.map_err(retriable)?;
+    let disk = context.runtime.storage.attach(directory, false).await.map_err(task_error)?;
     let patterns = context.config.list("file.pattern").into_iter().map(folded).collect();
     let selection =
         Selection::Matching { patterns, task: context.task as u64, tasks: context.tasks.max(1) as u64 };
@@ -148,7 +150,7 @@ impl FileSource {
             Selection::One(name) => return Ok([name.clone()].into()),
             Selection::Matching { patterns, task, tasks } => (patterns, *task, *tasks),
         };
-        let entries = self.disk.list("").await.map_err(retriable)?;
+        let entries = self.disk.list("").await.map_err(task_error)?;
         let files = entries.into_iter().filter(|entry| entry.kind == EntryKind::File).map(|entry| entry.name);
         // `~$` starts the lock files of Excel
         let visible = files.filter(|name| !name.starts_with('.') && !name.starts_with("~$"));
@@ -168,9 +170,16 @@ impl FileSource {
     async fn read(&mut self, name: &str) -> Result<(Batch, bool)> {
         let file = match self.disk.open(name, Open::Read).await {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok((Batch::default(), false)),
-            opened => opened.map_err(retriable)?,
+            Err(error) if self.options.skips_bad_lines && ForbiddenPath::of(&error).is_some() => {
+                let tracked = self.files.entry(name.to_owned()).or_default();
+                if !std::mem::replace(&mut tracked.was_forbidden, true) {
+                    tracing::warn!("skipped a file: {error}");
+                }
+                return Ok((Batch::default(), false));
+            }
+            opened => opened.map_err(task_error)?,
         };
-        let (length, now) = (file.len().await.map_err(retriable)?, self.runtime.now());
+        let (length, now) = (file.len().await.map_err(task_error)?, self.runtime.now());
         let tracked = self.files.entry(name.to_owned()).or_default();
         let since =
             tracked.seen.filter(|(seen, _)| *seen == length).map_or(now.monotonic, |(_, since)| since);

@@ -11,7 +11,7 @@ use serde_json::{Value as Json, json};
 use super::table::{self, Layout, Table};
 use super::text::{Charset, Cursor, Stop};
 use crate::keys::Format;
-use crate::{hash, retriable};
+use crate::{hash, task_error};
 
 /// The fingerprint covers this many bytes at the start of the file, and as many before the position.
 const FINGERPRINT_BYTES: u64 = 1024;
@@ -86,7 +86,7 @@ pub struct Reader<'a> {
 impl Reader<'_> {
     async fn bytes(&self, from: u64, most: u64) -> Result<Vec<u8>> {
         let mut bytes = vec![0; most.min(self.length.saturating_sub(from)) as usize];
-        let count = self.file.read_up_to_at(from, &mut bytes).await.map_err(retriable)?;
+        let count = self.file.read_up_to_at(from, &mut bytes).await.map_err(task_error)?;
         bytes.truncate(count);
         Ok(bytes)
     }

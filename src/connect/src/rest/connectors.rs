@@ -41,7 +41,7 @@ pub(super) async fn problems(
         return Err(bad_request(format!("The configuration has more than {CONFIG_BYTES_MAX} bytes")));
     }
     let plugin = worker.plugins.of(config).map_err(bad_request)?;
-    let resolved = worker.config.providers.fetch(&worker.runtime, config).await;
+    let resolved = worker.resolve(config).await;
     let null = |key| Problem::new(key, "Null value can not be supplied as the configuration value.");
     Ok(nulls.iter().map(null).chain(validate::problems(&worker.config, plugin, &resolved)).collect())
 }

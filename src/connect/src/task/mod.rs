@@ -133,7 +133,7 @@ impl Task {
     /// Runs until the request to stop, or an error.
     async fn attempt(&self) -> Result<()> {
         let worker = &self.worker;
-        let resolved = worker.config.providers.fetch(self.runtime(), &self.connector.config).await;
+        let resolved = worker.resolve(&self.connector.config).await;
         self.secrets.with_now(|secrets| *secrets = resolved.secrets.clone());
         let plugin = worker.plugins.of(&self.connector.config).map_err(Error::Fatal)?;
         let problems = validate::problems(&worker.config, plugin, &resolved);
@@ -154,7 +154,7 @@ impl Task {
 
     fn context(&self, config: &Config, offsets: Offsets) -> Context {
         Context {
-            runtime: self.runtime().clone(),
+            runtime: self.worker.runtime_for(&self.connector.config).clone(),
             connector: self.id.connector.clone(),
             task: self.id.task,
             tasks: self.worker.plugins.task_count(&self.connector),

@@ -16,13 +16,14 @@ use milena::Node;
 use milena::services::{self, ServiceListeners};
 use milena_access::open_address;
 use milena_config::{Endpoint, HttpConfig, ServerConfig, Settings, broker_key};
+use milena_connect::OwnSecrets;
 use milena_runtime::Runtime;
-use milena_types::Instant;
+use milena_types::{Instant, NodeId};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
-use super::Problem;
 use super::node_login::{self, NodeLogin};
+use super::{Problem, own_secrets};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const BACKOFF_MIN: Duration = Duration::from_millis(200);
@@ -80,6 +81,10 @@ pub struct Companions {
     /// Set if the children must log in.
     secured: Option<ServerConfig>,
     listeners: Option<ServiceListeners>,
+    /// What the Connect worker keeps from connectors.
+    own_secrets: OwnSecrets,
+    /// Set if there is a Connect worker.
+    node_id: Option<NodeId>,
 }
 
 struct Companion {
@@ -90,6 +95,8 @@ struct Companion {
     /// When it was started, or may be started again.
     start: Instant,
     backoff: Duration,
+    /// Whether it was asked to stop, so that it starts with what it is told now.
+    is_restarting: bool,
 }
 
 impl Companions {
@@ -122,7 +129,14 @@ impl Companions {
             let settings = config.settings.iter().filter(|(key, ..)| is_key(service.command, key));
             let settings: Value = settings.map(|(key, value, _)| vec![key, value]).collect();
             let (told, start) = (json!({ "settings": settings }), runtime.clock.now());
-            companions.all.push(Companion { service, told, process: None, start, backoff: BACKOFF_MIN });
+            companions.all.push(Companion {
+                service,
+                told,
+                process: None,
+                start,
+                backoff: BACKOFF_MIN,
+                is_restarting: false,
+            });
             companions.binary =
                 std::env::current_exe().map_err(|error| format!("cannot find this program: {error}"))?;
             companions.listener = config.inter_broker_listener_name.clone();
@@ -133,7 +147,35 @@ impl Companions {
                 .await
                 .map_err(|error| format!("milena.http.ssl: {error}"))?;
         }
+        if config.roles.broker && !config.http.connect.is_empty() {
+            companions.own_secrets = own_secrets::of_node(config)?;
+            companions.node_id = Some(config.node_id);
+        }
         Ok(companions)
+    }
+
+    /// Keeps connectors away from `path` too.
+    pub fn protect(&mut self, path: &str) {
+        self.own_secrets.paths.insert(path.to_owned());
+    }
+
+    /// Tells the Connect worker what to keep from connectors. The dynamic configuration can name other key stores
+    /// at any time. A running worker then starts again, which also closes a store that a task has open.
+    fn tell_own_secrets(&mut self, node: &Node) {
+        let worker = self.all.iter_mut().find(|companion| companion.service.command == "connect");
+        let Some((worker, node_id)) = worker.zip(self.node_id) else { return };
+        own_secrets::add_dynamic(&mut self.own_secrets, node, node_id);
+        let own_secrets = json!(self.own_secrets);
+        if worker.told["own_secrets"] == own_secrets {
+            return;
+        }
+
+        worker.told["own_secrets"] = own_secrets;
+        if let Some(child) = &worker.process {
+            tracing::info!("the Connect worker starts again, to keep connectors away from a new store");
+            worker.is_restarting = true;
+            let _ = kill_process(Pid::from_child(child), Signal::TERM);
+        }
     }
 
     /// Lets the children log in to `node`, if it is secured.
@@ -160,6 +202,7 @@ impl Companions {
             if address.ip().is_unspecified() {
                 address.set_ip(Ipv4Addr::LOCALHOST.into());
             }
+            self.tell_own_secrets(node);
             for companion in &mut self.all {
                 let now = runtime.clock.now();
                 if let Err(reason) = companion.keep_running(&self.binary, address, now) {
@@ -210,6 +253,9 @@ impl Companion {
 
     fn ended(&mut self, reason: &io::Error, now: Instant) {
         self.kill();
+        if std::mem::take(&mut self.is_restarting) {
+            return;
+        }
         if now.since(self.start) > BACKOFF_MAX {
             self.backoff = BACKOFF_MIN;
         }
@@ -237,6 +283,8 @@ pub struct Parent {
     pub settings: Settings,
     /// Set if the node is secured.
     pub login: Option<NodeLogin>,
+    /// The node's files and variables. Only the Connect worker is told them.
+    pub own_secrets: OwnSecrets,
 }
 
 /// In the child: reads what the parent sends, and ends the process when the parent has ended.
@@ -252,5 +300,7 @@ pub fn attach_to_parent() -> Result<Parent, Problem> {
     let login = told.get("node").map(|node| NodeLogin::from_json(node).ok_or(SILENT)).transpose()?;
     let (settings, _) = settings.map_err(|error| error.to_string())?;
     crate::logging::audit_to(settings.get("milena.audit.log"))?;
-    Ok(Parent { settings, login })
+    let own_secrets: Option<OwnSecrets> =
+        serde_json::from_value(told["own_secrets"].clone()).map_err(|_| SILENT)?;
+    Ok(Parent { settings, login, own_secrets: own_secrets.unwrap_or_default() })
 }

@@ -10,7 +10,7 @@ use milena_host::Host;
 use milena_runtime::{Runtime, select};
 
 use super::sources::{self, LocalSources};
-use super::{Problem, companions};
+use super::{Problem, companions, own_secrets};
 use crate::output;
 
 /// The options of a worker.
@@ -21,7 +21,8 @@ Examples:
   milena connect --config connect-distributed.properties
   milena serve --set http.listeners=connect://127.0.0.1:8083     a broker with its own worker
 
-Workers with the same group.id share their connectors. The keys are Kafka Connect's, and milena.http.*.")]
+Workers with the same group.id share their connectors. The keys are Kafka Connect's, milena.http.* and
+milena.connect.allowed.paths.")]
 pub struct RunConnect {
     /// The brokers to connect to first, separated by commas [default: bootstrap.servers, or 127.0.0.1:9092]
     #[arg(
@@ -61,7 +62,8 @@ pub fn of_node(node: &Settings) -> Result<WorkerConfig, Problem> {
     let http = HttpConfig::new(node).map_err(|error| error.to_string())?;
     let mut settings = read(http.connect_config.as_deref())?;
     settings.retain(|setting| setting.key != "listeners");
-    for (key, value, _) in node.iter().filter(|(key, ..)| key.starts_with("milena.http.")) {
+    let is_passed_on = |key: &str| key.starts_with("milena.http.") || key == "milena.connect.allowed.paths";
+    for (key, value, _) in node.iter().filter(|(key, ..)| is_passed_on(key)) {
         settings.push(Setting { key: key.to_owned(), value: value.to_owned(), origin: Origin::CommandLine });
     }
     let mut config = worker_config(settings)?;
@@ -74,7 +76,12 @@ impl RunConnect {
         let mut config = if self.child {
             let parent = companions::attach_to_parent()?;
             let mut config = of_node(&parent.settings)?;
+            config.own_secrets.extend(parent.own_secrets);
             if let Some(node) = parent.login {
+                // Without ACLs, everyone who gets in may configure connectors.
+                if node.config.security.authorizer.is_none() {
+                    config.allowed_paths.get_or_insert_default();
+                }
                 let file = read(parent.settings.get("milena.connect.config"))?;
                 let own =
                     file.iter().any(|one| one.key == "bootstrap.servers").then(|| config.bootstrap.clone());
@@ -88,6 +95,7 @@ impl RunConnect {
             }
             worker_config(settings)?
         };
+        config.own_secrets.extend(own_secrets::recorded());
         if !self.bootstrap.is_empty() {
             config.bootstrap = self.bootstrap;
         }

@@ -114,6 +114,12 @@ async fn live(
     // all nodes have the same `http.listeners`
     let mut companions =
         if id == NodeId(1) { Companions::of(runtime, &config).await? } else { Companions::default() };
+    // the directories of the other nodes are beside this one
+    if let Some((data, _)) = config.log_dirs[0].rsplit_once('/') {
+        for number in 1..=NODES_MAX {
+            companions.protect(&format!("{data}/{number}"));
+        }
+    }
     let node = select! {
         started = Node::start(runtime, config) => started.map_err(|error| format!("node {id}: {error}"))?,
         _ = &mut stopped => return Ok(()),

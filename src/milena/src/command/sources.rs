@@ -5,14 +5,25 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use milena_config::ConfigSources;
+use milena_config::{ConfigSources, ForbiddenPath, PathRules};
+
+use super::own_secrets;
 
 /// The files and environment variables for config providers.
 pub struct LocalSources;
 
 impl ConfigSources for LocalSources {
     fn variable(&self, name: &str) -> Option<String> {
-        std::env::var(name).ok()
+        let value = std::env::var(name).ok()?;
+        own_secrets::record_variable(name);
+        Some(value)
+    }
+
+    fn file_within(&self, path: &str, rules: &PathRules) -> Result<Option<Vec<u8>>, String> {
+        milena_host::read_confined(path, rules).map_err(|error| match ForbiddenPath::of(&error) {
+            Some(reason) => reason.to_string(),
+            None => error.to_string(),
+        })
     }
 
     fn file(&self, path: &str) -> Result<Option<Vec<u8>>, String> {
@@ -29,8 +40,9 @@ pub fn variables() -> Vec<(String, String)> {
     std::env::vars_os().map(|(name, value)| (text(name), text(value))).collect()
 }
 
-/// The bytes of a file.
+/// The bytes of a file of the configuration. Connectors are kept away from it.
 pub fn read(path: &str) -> io::Result<Vec<u8>> {
+    own_secrets::record_file(path);
     std::fs::read(path)
 }
 

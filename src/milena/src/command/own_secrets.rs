@@ -1,0 +1,118 @@
+//! Collects the files and environment variables of a node or a worker, which connectors must not reach.
+//!
+//! Whatever this process reads through [`super::sources`] is recorded as it happens. So a new kind of configuration
+//! file is protected without an entry here.
+
+#![allow(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "the command line reads its own input"
+)]
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::PathBuf;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use milena::Node;
+use milena_config::{ServerConfig, read_properties, resolve_providers};
+use milena_connect::OwnSecrets;
+use milena_metadata::ConfigResource;
+use milena_types::NodeId;
+
+use super::Problem;
+use super::sources::{self, LocalSources};
+
+/// The variables of Kafka's container images and of Milena's commands.
+const VARIABLE_PREFIXES: [&str; 2] = ["KAFKA_", "MILENA_"];
+
+static RECORDED: Mutex<OwnSecrets> =
+    Mutex::new(OwnSecrets { paths: BTreeSet::new(), variables: BTreeSet::new() });
+
+fn lock() -> MutexGuard<'static, OwnSecrets> {
+    RECORDED.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Notes that the file at `path` is part of the configuration.
+pub fn record_file(path: &str) {
+    lock().paths.insert(path.to_owned());
+}
+
+/// Notes that the environment variable `name` is part of the configuration.
+pub fn record_variable(name: &str) {
+    lock().variables.insert(name.to_owned());
+}
+
+/// What this process has read so far.
+pub fn recorded() -> OwnSecrets {
+    lock().clone()
+}
+
+/// The secrets of the node that this process has configured, with those of its SQL server. The Connect worker adds
+/// what its own file names.
+pub fn of_node(config: &ServerConfig) -> Result<OwnSecrets, Problem> {
+    let mut own = OwnSecrets::default();
+    for (key, value, _) in config.settings.iter() {
+        own.add_named_by(key, value);
+    }
+    for (key, value, _) in config.settings.of_listeners() {
+        own.add_named_by(key, value);
+    }
+
+    let metadata_directory = config.settings.get("metadata.log.dir").filter(|path| !path.is_empty());
+    for directory in config.log_dirs.iter().map(String::as_str).chain(metadata_directory) {
+        add_log_directory(&mut own, directory);
+    }
+    add_sql_server(&mut own, config)?;
+
+    for (name, _) in sources::variables() {
+        if VARIABLE_PREFIXES.iter().any(|prefix| name.starts_with(prefix)) {
+            own.variables.insert(name);
+        }
+    }
+    own.extend(recorded());
+    Ok(own)
+}
+
+/// Adds the stores that the dynamic configuration of `node`, which has the id `id`, names.
+pub fn add_dynamic(own: &mut OwnSecrets, node: &Node, id: NodeId) {
+    let Some(broker) = node.broker() else { return };
+    let snapshot = broker.snapshot_now();
+    for resource in [ConfigResource::broker(id), ConfigResource::cluster()] {
+        for (key, value) in snapshot.image.overrides(&resource) {
+            own.add_named_by(key, value);
+        }
+    }
+}
+
+fn add_log_directory(own: &mut OwnSecrets, directory: &str) {
+    own.paths.insert(directory.to_owned());
+    // the log of a partition may have been moved to another disk, and linked
+    for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
+        if entry.file_type().is_ok_and(|kind| kind.is_symlink()) {
+            own.paths.insert(entry.path().to_string_lossy().into_owned());
+        }
+    }
+}
+
+fn add_sql_server(own: &mut OwnSecrets, config: &ServerConfig) -> Result<(), Problem> {
+    // The default state directories hold records, also if an earlier run has left them.
+    let first = &config.log_dirs[0];
+    for directory in [PathBuf::from(first), sources::real_path(first)] {
+        let without_final_slash: PathBuf = directory.components().collect();
+        own.paths.insert(format!("{}-sql-state", without_final_slash.display()));
+    }
+    for at in &config.http.sql {
+        own.paths.insert(format!("/tmp/milena-sql-{}", at.port));
+    }
+
+    let Some(file) = config.http.sql_config.as_deref().filter(|_| !config.http.sql.is_empty()) else {
+        return Ok(());
+    };
+    let bytes = sources::read(file).map_err(|error| format!("{file}: {error}"))?;
+    let settings = read_properties(&bytes, file).and_then(|all| resolve_providers(all, &LocalSources));
+    for setting in settings.map_err(|error| error.to_string())? {
+        own.add_named_by(&setting.key, &setting.value);
+    }
+    Ok(())
+}
