@@ -7,6 +7,7 @@ mod connector;
 mod error;
 mod record;
 mod schema;
+mod validator;
 mod value;
 
 pub use config::{Config, Importance, Key, KeyType, Problem};
@@ -14,6 +15,7 @@ pub use connector::{Batch, Context, Offsets, Open, Opening, Plugin, Sink, Source
 pub use error::{Error, Result};
 pub use record::{Header, Headers, Origin, Record, SinkRecord};
 pub use schema::{DATE, DECIMAL, Field, Schema, TIME, TIMESTAMP, Type};
+pub use validator::Validator;
 pub use value::{Data, Value};
 
 pub use milena_runtime::BoxFuture;

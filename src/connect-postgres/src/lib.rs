@@ -10,12 +10,19 @@ mod source;
 mod tls;
 mod unavailable;
 
-use milena_connect_api::{Config, Error, Plugin, Problem, Value};
+use std::sync::Arc;
+
+use milena_connect_api::{Config, Error, Plugin, Problem, Validator, Value};
 use postgres_protocol::escape::escape_identifier;
 
 /// The source and the two sinks.
 pub fn plugins() -> Vec<Plugin> {
     [source::plugin()].into_iter().chain(sink::plugins()).collect()
+}
+
+/// The further checks of [`plugins`].
+pub fn validators() -> Vec<Arc<dyn Validator>> {
+    sink::validators()
 }
 
 /// The problems of `keys` that must be empty or have the given value.

@@ -1,8 +1,9 @@
 //! The connector classes of a worker, and the tasks that follow from a configuration.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
-use milena_connect_api::{Config, Open, Plugin};
+use milena_connect_api::{Config, Open, Plugin, Validator};
 
 use crate::assignment::TaskId;
 use crate::settings::DISABLED;
@@ -12,7 +13,10 @@ use crate::store::configs::{Configs, Connector, Target};
 pub(crate) const TASKS_MAX: usize = 1000;
 
 #[derive(Clone)]
-pub(crate) struct Plugins(pub Vec<Plugin>);
+pub(crate) struct Plugins {
+    pub all: Vec<Plugin>,
+    pub validators: Vec<Arc<dyn Validator>>,
+}
 
 impl Plugins {
     /// Fails for an unknown name in `disabled`, since a misspelt one would leave its class on.
@@ -21,18 +25,22 @@ impl Plugins {
             return Err(format!("{DISABLED}: there is no connector class {name}"));
         }
         all.retain(|plugin| !disabled.iter().any(|name| is_named(plugin, name)));
-        Ok(Plugins(all))
+        Ok(Plugins { all, validators: Vec::new() })
+    }
+
+    pub fn validator(&self, plugin: &Plugin) -> Option<&dyn Validator> {
+        self.validators.iter().map(Arc::as_ref).find(|validator| validator.class() == plugin.class)
     }
 
     pub fn find(&self, name: &str) -> Option<&Plugin> {
-        self.0.iter().find(|plugin| is_named(plugin, name))
+        self.all.iter().find(|plugin| is_named(plugin, name))
     }
 
     /// The plugin of a connector, or why there is none.
     pub fn of(&self, config: &Config) -> Result<&Plugin, String> {
         let class = config.get("connector.class").ok_or("The configuration has no connector.class")?;
         self.find(class).ok_or_else(|| {
-            let all: Vec<&str> = self.0.iter().map(|plugin| plugin.class).collect();
+            let all: Vec<&str> = self.all.iter().map(|plugin| plugin.class).collect();
             format!(
                 "Failed to find any class that implements Connector and which name matches {class}, \
                  available connectors are: {}",

@@ -41,10 +41,11 @@ fn plugins() -> Plugins {
     let source = Open::Source(|_| Box::pin(async { Err(Error::Fatal(String::new())) }));
     let sink = Open::Sink(|_| Box::pin(async { Err(Error::Fatal(String::new())) }));
     let keys = vec![Key::optional("port", KeyType::Int, "")];
-    Plugins(vec![
+    let all = vec![
         Plugin { max_tasks: 3, ..Plugin::new("a.InConnector", keys, source) },
         Plugin::new("a.Out", Vec::new(), sink),
-    ])
+    ];
+    Plugins { all, validators: Vec::new() }
 }
 
 /// The keys with problems, and all messages.

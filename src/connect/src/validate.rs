@@ -1,15 +1,20 @@
 //! The keys that every connector has, and what is wrong with a configuration.
 
+use std::time::Duration;
+
 use milena_client::TopicName;
 use milena_connect_api::KeyType::{Boolean, Class, Int, List, Long, Short, String as Text};
-use milena_connect_api::{Config, Key, Open, Plugin, Problem};
+use milena_connect_api::{Config, Context, Key, Open, Plugin, Problem};
 use milena_connect_convert::{Converter, Transforms};
 
 use crate::clients::ClientSettings;
 use crate::secrets::Resolved;
 use crate::settings::{WorkerConfig, is};
 use crate::topic_creation::{TopicCreation, whole_match};
+use crate::worker::Inner;
 
+/// Less than clients wait for an answer.
+const TRY_TIMEOUT: Duration = Duration::from_secs(20);
 const NAME_BYTES_MAX: usize = 255;
 pub(crate) const DEAD_LETTERS: &str = "errors.deadletterqueue.topic.name";
 pub(crate) const OFFSETS_TOPIC: &str = "offsets.storage.topic";
@@ -89,6 +94,29 @@ pub(crate) fn problems(worker: &WorkerConfig, plugin: &Plugin, resolved: &Resolv
         {
             problem.key = resolved.secrets.hide(&problem.key);
         }
+        problem.message = resolved.secrets.hide(&problem.message);
+    }
+    problems
+}
+
+/// What the connector finds when it tries a valid configuration against the other system.
+pub(crate) async fn try_out(worker: &Inner, plugin: &Plugin, config: &Config) -> Vec<Problem> {
+    let Some(validator) = worker.plugins.validator(plugin) else { return Vec::new() };
+    let resolved = worker.config.providers.fetch(&worker.runtime, config).await;
+    let context = Context {
+        runtime: worker.runtime.clone(),
+        connector: config.get("name").unwrap_or_default().to_owned(),
+        task: 0,
+        tasks: 1,
+        config: with_defaults(plugin, resolved.config),
+        offsets: Vec::new(),
+    };
+
+    let Ok(mut problems) = worker.runtime.timeout(TRY_TIMEOUT, validator.validate(context)).await else {
+        let message = format!("The connector's system did not answer within {} s", TRY_TIMEOUT.as_secs());
+        return vec![Problem::new("connector.class", message)];
+    };
+    for problem in &mut problems {
         problem.message = resolved.secrets.hide(&problem.message);
     }
     problems

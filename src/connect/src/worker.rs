@@ -8,7 +8,7 @@ use std::time::Duration;
 use milena_access::ClusterLogin;
 use milena_client::{Client, ClientConfig, PartitionIndex, TopicName};
 use milena_config::Endpoint;
-use milena_connect_api::{Config, Error, Plugin, Result};
+use milena_connect_api::{Config, Error, Plugin, Result, Validator};
 use milena_http::Server;
 use milena_runtime::sync::Mutex;
 use milena_runtime::{Lane, Runtime, Shared, Signal, Task};
@@ -81,7 +81,18 @@ impl Worker {
         config: WorkerConfig,
         plugins: Vec<Plugin>,
     ) -> std::result::Result<Worker, StartError> {
-        let plugins = Plugins::without(plugins, &config.values.list(DISABLED)).map_err(StartError)?;
+        Worker::start_with_validators(runtime, config, plugins, Vec::new()).await
+    }
+
+    /// Like [`Worker::start`], with further checks for the configurations of some of the plugins.
+    pub async fn start_with_validators(
+        runtime: &Runtime,
+        config: WorkerConfig,
+        plugins: Vec<Plugin>,
+        validators: Vec<Arc<dyn Validator>>,
+    ) -> std::result::Result<Worker, StartError> {
+        let mut plugins = Plugins::without(plugins, &config.values.list(DISABLED)).map_err(StartError)?;
+        plugins.validators = validators;
         let login = match config.login.clone() {
             Some(login) => login,
             None => ClusterLogin::new(runtime, config.bootstrap.clone(), &config.security())

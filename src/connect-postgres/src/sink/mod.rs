@@ -6,6 +6,7 @@ mod statement;
 #[cfg(test)]
 mod tests;
 mod url;
+mod validate;
 mod values;
 
 use std::collections::BTreeMap;
@@ -20,6 +21,7 @@ use postgres_protocol::message::frontend;
 use self::row::{Action, Content, Row, Rows};
 use self::settings::{Flavor, Settings};
 use self::statement::Columns;
+pub use self::validate::validators;
 use crate::connection::{Connection, unsendable};
 use crate::frame::Failure;
 

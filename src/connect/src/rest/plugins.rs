@@ -13,7 +13,7 @@ use crate::worker::Inner;
 
 pub(super) fn list(worker: &Inner, query: &Target) -> Json {
     let entry = |class: &str, kind: &str| json!({ "class": class, "type": kind, "version": crate::VERSION });
-    let connectors = worker.plugins.0.iter().map(|plugin| entry(plugin.class, kind(plugin)));
+    let connectors = worker.plugins.all.iter().map(|plugin| entry(plugin.class, kind(plugin)));
     let has_others = query.value("connectorsOnly").is_some() && !query.flag("connectorsOnly");
     let others =
         classes().into_iter().filter(|_| has_others).map(|class| entry(&class.name, class.role.name()));
@@ -54,6 +54,9 @@ pub(super) async fn validate(worker: &Inner, class: &str, body: &[u8]) -> Answer
         )));
     }
     let mut problems = problems(worker, &config, &nulls).await?;
+    if problems.is_empty() {
+        problems = crate::validate::try_out(worker, plugin, &config).await;
+    }
     let error_count = problems.len();
     let common = common_keys(plugin).map(|(group, key)| (key.name.to_owned(), key.clone(), Some(*group)));
     let of_transforms = Transforms::keys(&config).into_iter().map(|(prefix, key)| {

@@ -113,8 +113,9 @@ pub async fn run(host: &Host, asked: RunConnect) -> Result<(), Problem> {
     config.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     let mut signals = host.shutdown_signal().map_err(|error| format!("cannot wait for signals: {error}"))?;
     let plugins = [milena_connect_files::plugins(), milena_connect_postgres::plugins()].concat();
+    let validators = milena_connect_postgres::validators();
     let worker = select! {
-        started = Worker::start(&runtime, config, plugins) => {
+        started = Worker::start_with_validators(&runtime, config, plugins, validators) => {
             started.map_err(|error| format!("Connect cannot start: {error}"))?
         }
         _ = signals.next() => return Ok(()),

@@ -1,0 +1,27 @@
+//! What a connector can say about a configuration beyond [`Plugin::check`](crate::Plugin::check).
+
+use milena_runtime::BoxFuture;
+
+use crate::{Config, Context, Problem};
+
+/// The further checks of one connector class. A plugin needs none.
+pub trait Validator: Send + Sync {
+    /// The [`Plugin::class`](crate::Plugin::class) whose configurations it checks.
+    fn class(&self) -> &'static str;
+
+    /// Tries the configuration against the other system, and changes nothing there.
+    ///
+    /// The worker calls it for a request to validate, and only if it has found no other problem. The context has no
+    /// offsets. The worker drops the future if it takes too long.
+    fn validate(&self, context: Context) -> BoxFuture<'static, Vec<Problem>> {
+        let _ = context;
+        Box::pin(async { Vec::new() })
+    }
+
+    /// Whether the connector reads `key`, which is not among its [`Plugin::keys`](crate::Plugin::keys). The worker
+    /// warns about each key that nothing reads.
+    fn reads(&self, key: &str, config: &Config) -> bool {
+        let _ = (key, config);
+        true
+    }
+}
