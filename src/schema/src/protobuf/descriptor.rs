@@ -46,15 +46,23 @@ pub(super) fn printable(bytes: &[u8], pool: &DescriptorPool, style: Style) -> Re
     file.transcode_to().map_err(Error::new)
 }
 
-/// Removes the options that are not plain fields of the `descriptor.proto` that is built in.
-pub(super) fn without_custom_options(file: &FileDescriptorProto) -> Result<FileDescriptorProto> {
+/// Removes the options that are not plain fields of the `descriptor.proto` that is built in, except the extensions
+/// whose name `is_kept` accepts.
+pub(super) fn without_custom_options(
+    file: &FileDescriptorProto,
+    is_kept: fn(&str) -> bool,
+) -> Result<FileDescriptorProto> {
     let mut file = file.transcode_to_dynamic();
     each_options(&mut file, &|options| {
         let of = options.descriptor();
-        let standard = |option: UninterpretedOption| matches!(&option.name[..], [part] if !part.is_extension && of.get_field_by_name(&part.name_part).is_some());
+        let stays = |option: UninterpretedOption| match &option.name[..] {
+            [first, ..] if first.is_extension => is_kept(&first.name_part),
+            [only] => of.get_field_by_name(&only.name_part).is_some(),
+            _ => false,
+        };
         if let Some(Value::List(list)) = options.get_field_by_name_mut(WRITTEN) {
             list.retain(|option| {
-                option.as_message().and_then(|option| option.transcode_to().ok()).is_some_and(standard)
+                option.as_message().and_then(|option| option.transcode_to().ok()).is_some_and(stays)
             });
         }
         Ok(())

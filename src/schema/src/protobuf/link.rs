@@ -28,13 +28,16 @@ struct Linker<'a> {
     pool: DescriptorPool,
     /// The files that wait for an import.
     open: Vec<String>,
+    /// The first import that is neither built in nor a reference.
+    missing: Option<String>,
 }
 
 impl Protobuf {
     /// The schema and its stored text.
     pub fn parse(text: &str, dependencies: &[Dependency]) -> Result<(Protobuf, String)> {
         let sources = dependencies.iter().map(|each| (each.name.as_str(), each.text.as_str())).collect();
-        Linker { sources, pool: DescriptorPool::new(), open: vec![MAIN.into()] }.file(MAIN, text)
+        Linker { sources, pool: DescriptorPool::new(), open: vec![MAIN.into()], missing: None }
+            .file(MAIN, text)
     }
 }
 
@@ -56,7 +59,10 @@ impl Linker<'_> {
         let Some(text) =
             self.sources.get(name).map(|text| text.to_string()).or_else(|| builtin::source(name))
         else {
-            refuse!("the import `{}` is neither built in nor among the references", excerpt(name));
+            // As in Confluent's registry, this is an error only if a type of that file is needed. Many imports
+            // serve only options, such as rules for validation.
+            self.missing.get_or_insert_with(|| name.to_owned());
+            return Ok(());
         };
         self.open.push(name.into());
         self.file(name, &text).map_err(|error| error.within(name))?;
@@ -99,30 +105,53 @@ impl Linker<'_> {
             complete.dependency.push(META.into());
         }
         complete.dependency.iter().try_for_each(|name| self.import(name))?;
-        drop_repeated_imports(&mut complete);
-        // Confluent keeps options that it cannot resolve, and existing registries hold such schemas.
-        let options_dropped = self.pool.add_file_descriptor_proto(complete.clone()).is_err();
-        if options_dropped {
-            let plain = descriptor::without_custom_options(&complete)?;
-            self.pool.add_file_descriptor_proto(plain).map_err(|error| located(name, error))?;
-        }
+        let lacks_imports = complete.dependency.iter().any(|name| self.pool.get_file_by_name(name).is_none());
+        drop_unusable_imports(&mut complete, &self.pool);
+        let lacks_options = self.add(name, &complete)?;
         let Some(file) = self.pool.get_file_by_name(name) else {
             refuse!("`{name}` is not a valid file name")
         };
         let name = file.messages().next().map(|message| message.full_name().to_owned());
-        Ok((Protobuf { file, written, options_dropped, name }, stored))
+        Ok((Protobuf { file, written, is_partial: lacks_imports || lacks_options, name }, stored))
+    }
+
+    /// Resolves a file whose imports are in the pool. Returns whether options had to be left out: Confluent keeps
+    /// those that it cannot resolve, and existing registries hold such schemas.
+    fn add(&mut self, name: &str, file: &FileDescriptorProto) -> Result<bool> {
+        if self.pool.add_file_descriptor_proto(file.clone()).is_ok() {
+            return Ok(false);
+        }
+
+        // Confluent's own options say how a field is read, such as the scale of a decimal.
+        let with_meta = descriptor::without_custom_options(file, |option| option.starts_with("confluent."))?;
+        if self.pool.add_file_descriptor_proto(with_meta).is_ok() {
+            return Ok(true);
+        }
+
+        let plain = descriptor::without_custom_options(file, |_| false)?;
+        let Err(error) = self.pool.add_file_descriptor_proto(plain) else { return Ok(true) };
+        let error = located(name, error);
+        match &self.missing {
+            Some(import) => {
+                refuse!(
+                    "{error}; the import `{}` is neither built in nor among the references",
+                    excerpt(import)
+                )
+            }
+            None => Err(error),
+        }
     }
 }
 
-/// Clients refuse a descriptor that imports a file twice.
-fn drop_repeated_imports(file: &mut FileDescriptorProto) {
+/// Clients refuse a descriptor that imports a file twice, or one that they cannot get.
+fn drop_unusable_imports(file: &mut FileDescriptorProto, pool: &DescriptorPool) {
     let public: BTreeSet<_> = file
         .public_dependency
         .iter()
         .filter_map(|index| file.dependency.get(*index as usize).cloned())
         .collect();
     let mut seen = BTreeSet::new();
-    file.dependency.retain(|name| seen.insert(name.clone()));
+    file.dependency.retain(|name| pool.get_file_by_name(name).is_some() && seen.insert(name.clone()));
     file.public_dependency = (0..)
         .zip(&file.dependency)
         .filter(|(_, name)| public.contains(*name))

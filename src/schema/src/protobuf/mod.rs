@@ -23,14 +23,14 @@ pub(crate) struct Protobuf {
     pub file: FileDescriptor,
     /// With names and options as they were written.
     written: FileDescriptorProto,
-    /// Whether `file` lacks custom options because one of them could not be resolved.
-    options_dropped: bool,
+    /// Whether `file` lacks imports or custom options that could not be resolved.
+    is_partial: bool,
     pub name: Option<String>,
 }
 
 impl Protobuf {
     pub fn normalized(&self) -> Result<String> {
-        if self.options_dropped {
+        if self.is_partial {
             return print::file(&self.written, Style::Normalized);
         }
         let resolved =

@@ -81,6 +81,31 @@ fn imported_messages_are_compared() {
 }
 
 #[test]
+fn an_import_that_serves_only_options_needs_no_reference() {
+    let text = r#"syntax = "proto3"; import public "rules/rules.proto"; import "confluent/type/decimal.proto";
+        message Letter {
+          string sender = 1 [(rules.field).required = true];
+          confluent.type.Decimal postage = 2 [(confluent.field_meta) = { doc: "in euros" }];
+        }"#;
+    let schema = parse(Protobuf, text);
+    for stored in [schema.text(), &schema.normalized()] {
+        assert!(
+            stored.contains("rules/rules.proto") && stored.contains("(rules.field).required"),
+            "{stored}"
+        );
+    }
+    assert!(schema.decode(b"\0\n\x03Ann").unwrap().contains(r#""sender":"Ann""#));
+
+    // what clients build from has neither the import nor its option, but still has Confluent's
+    let descriptor = parse(Protobuf, &schema.formatted("serialized"));
+    assert!(!descriptor.text().contains("rules") && descriptor.text().contains("in euros"));
+
+    // the same in a referenced file
+    let outer = r#"import "letter.proto"; message Bag { repeated Letter letters = 1; }"#;
+    assert_eq!(parse_with(Protobuf, outer, &[("letter.proto", text)]).unwrap().name(), Some("Bag"));
+}
+
+#[test]
 fn invalid_schemas_are_refused_with_their_place() {
     assert_refused(Protobuf, &file("int32 a = ;"), "line 2, column 23");
     assert_refused(Protobuf, &file("Nope a = 1;"), "line 2, column 13");
