@@ -6,6 +6,7 @@
 mod cache;
 mod catalogue;
 mod converter;
+mod effect;
 mod java;
 mod json;
 mod model;
@@ -15,6 +16,7 @@ mod transform;
 pub use cache::value_weight;
 pub use catalogue::{Class, Role, classes, find_class};
 pub use converter::{Converter, DEFAULT_HEADER_CONVERTER, HeaderConverter};
+pub use effect::{Effect, effect};
 pub use java::{plain_text, to_java_string};
 pub use json::PlainJson;
 pub use transform::{TransformError, Transforms};

@@ -1,9 +1,11 @@
 //! Converters by their class names.
 
+mod binary;
 mod header;
 mod json;
 mod simple;
 
+pub use binary::{CLASS as BINARY_CLASS, DELEGATE};
 use bytes::Bytes;
 pub use header::decode as guess_type;
 use json::JsonConverter;
@@ -20,15 +22,17 @@ pub const DEFAULT_HEADER_CONVERTER: &str = "org.apache.kafka.connect.storage.Sim
 
 enum Format {
     Simple(Type),
+    Binary,
     Json,
     HeaderText,
     Registry(milena_schema::Format),
 }
 
-static FORMATS: [(&str, Format); 13] = [
+static FORMATS: [(&str, Format); 14] = [
     ("io.confluent.connect.avro.AvroConverter", Format::Registry(milena_schema::Format::Avro)),
     ("io.confluent.connect.json.JsonSchemaConverter", Format::Registry(milena_schema::Format::Json)),
     ("io.confluent.connect.protobuf.ProtobufConverter", Format::Registry(milena_schema::Format::Protobuf)),
+    (binary::CLASS, Format::Binary),
     ("org.apache.kafka.connect.converters.BooleanConverter", Format::Simple(Type::Boolean)),
     ("org.apache.kafka.connect.converters.ByteArrayConverter", Format::Simple(Type::Bytes)),
     ("org.apache.kafka.connect.converters.DoubleConverter", Format::Simple(Type::Float64)),
@@ -46,6 +50,7 @@ impl Format {
         match self {
             Format::Simple(Type::String) => simple::STRING_KEYS.to_vec(),
             Format::Simple(_) | Format::HeaderText => Vec::new(),
+            Format::Binary => vec![DELEGATE],
             Format::Json => json::KEYS.to_vec(),
             Format::Registry(format) => registry::keys(*format),
         }
@@ -70,6 +75,7 @@ pub fn classes() -> impl Iterator<Item = Class> {
 /// A converter that needs no registry.
 enum Local {
     Simple(SimpleConverter),
+    Binary,
     Json(Box<JsonConverter>),
     HeaderText,
 }
@@ -78,6 +84,7 @@ impl Local {
     fn encode(&mut self, data: &Data) -> Result<Option<Bytes>> {
         match self {
             Local::Simple(converter) => converter.encode(data),
+            Local::Binary => binary::encode(data),
             Local::Json(converter) => converter.encode(data),
             Local::HeaderText => header::encode(data),
         }
@@ -86,6 +93,7 @@ impl Local {
     fn decode(&mut self, bytes: Option<Bytes>) -> Result<Data> {
         match self {
             Local::Simple(converter) => converter.decode(bytes),
+            Local::Binary => Ok(binary::decode(bytes)),
             Local::Json(converter) => converter.decode(bytes),
             Local::HeaderText => Ok(header::decode(bytes)),
         }
@@ -96,6 +104,17 @@ impl Local {
 enum Built<R> {
     Local(Local),
     Registry(R),
+}
+
+impl Built<Settings> {
+    fn start(self, runtime: &Runtime, is_key: bool) -> Built<Box<RegistryConverter>> {
+        match self {
+            Built::Local(local) => Built::Local(local),
+            Built::Registry(settings) => {
+                Built::Registry(Box::new(RegistryConverter::new(runtime, settings, is_key)))
+            }
+        }
+    }
 }
 
 /// Builds the converter that `key` names, from the keys that start with `prefix`.
@@ -116,6 +135,7 @@ fn build(
         Format::Json => {
             JsonConverter::new(&own).map(|converter| Built::Local(Local::Json(Box::new(converter))))
         }
+        Format::Binary => Ok(Built::Local(Local::Binary)),
         Format::HeaderText => Ok(Built::Local(Local::HeaderText)),
         Format::Registry(format) => Settings::new(*format, own).map(Built::Registry),
     };
@@ -123,8 +143,27 @@ fn build(
 }
 
 fn problems(role: Role, key: &str, config: &Config) -> Vec<Problem> {
-    let built = config.get(key).map(|class| build(role, (key, class), config, &format!("{key}.")));
-    built.and_then(|built| built.err()).unwrap_or_default()
+    let Some(class) = config.get(key) else { return Vec::new() };
+    let prefix = format!("{key}.");
+    match build(role, (key, class), config, &prefix) {
+        Ok((class, _)) if role == Role::Converter => {
+            delegate(class, config, &prefix).err().unwrap_or_default()
+        }
+        Ok(_) => Vec::new(),
+        Err(problems) => problems,
+    }
+}
+
+/// Builds the delegate of the converter `class`, whose keys start with `prefix`, if it has one.
+fn delegate(
+    class: &str,
+    config: &Config,
+    prefix: &str,
+) -> std::result::Result<Option<Built<Settings>>, Vec<Problem>> {
+    let key = format!("{prefix}{}", DELEGATE.name);
+    let Some(name) = config.get(&key).filter(|_| class == binary::CLASS) else { return Ok(None) };
+    let (_, built) = build(Role::Converter, (&key, name), config, &format!("{key}."))?;
+    Ok(Some(built))
 }
 
 pub fn fatal(problems: Vec<Problem>) -> Error {
@@ -135,6 +174,8 @@ pub fn fatal(problems: Vec<Problem>) -> Error {
 pub struct Converter {
     class: &'static str,
     inner: Built<Box<RegistryConverter>>,
+    /// Writes what `BinaryDataConverter` does not.
+    delegate: Option<Built<Box<RegistryConverter>>>,
 }
 
 impl Converter {
@@ -143,13 +184,12 @@ impl Converter {
     pub fn new(runtime: &Runtime, class: &str, config: &Config, is_key: bool) -> Result<Converter> {
         let key = if is_key { "key.converter" } else { "value.converter" };
         let (class, inner) = build(Role::Converter, (key, class), config, "").map_err(fatal)?;
-        let inner = match inner {
-            Built::Local(local) => Built::Local(local),
-            Built::Registry(settings) => {
-                Built::Registry(Box::new(RegistryConverter::new(runtime, settings, is_key)))
-            }
-        };
-        Ok(Converter { class, inner })
+        let delegate = delegate(class, config, "").map_err(fatal)?;
+        Ok(Converter {
+            class,
+            inner: inner.start(runtime, is_key),
+            delegate: delegate.map(|delegate| delegate.start(runtime, is_key)),
+        })
     }
 
     /// What is wrong with `key.converter`, `value.converter`, `header.converter` and their keys in a connector's
@@ -173,7 +213,11 @@ impl Converter {
     /// Fails with `Error::Retriable` if the registry is unavailable, and with `Error::Data` if the format or the
     /// registry refuses the data. The converter stays usable after both.
     pub async fn encode(&mut self, topic: &str, data: &Data) -> Result<Option<Bytes>> {
-        match &mut self.inner {
+        let writer = match &mut self.delegate {
+            Some(delegate) if binary::needs_delegate(data) => delegate,
+            _ => &mut self.inner,
+        };
+        match writer {
             Built::Local(local) => local.encode(data),
             Built::Registry(converter) => converter.encode(topic, data).await,
         }

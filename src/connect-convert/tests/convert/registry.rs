@@ -5,6 +5,7 @@ use milena_client::registry::Format;
 use milena_connect_api::{Data, Error};
 use milena_connect_convert::Converter;
 use milena_http::StatusCode;
+use serde_json::json;
 
 use crate::mock::Mock;
 use crate::{config, data, envelopes, host, text};
@@ -140,20 +141,110 @@ fn references_are_followed() {
 }
 
 #[test]
+fn a_recursive_protobuf_type_is_read_as_deep_as_each_record_goes() {
+    let event = r#"syntax = "proto3"; import "google/protobuf/struct.proto";
+        message Event { string id = 1; google.protobuf.Struct details = 2; }"#;
+    // details = {"k": [true]}
+    let nested = b"\0\x12\x0d\n\x0b\n\x01k\x12\x06\x32\x04\n\x02\x20\x01";
+    let list = r#"syntax = "proto3"; message L { L next = 1; int32 n = 2; repeated L others = 3; }"#;
+    let entries = r#"syntax = "proto3"; message M { repeated AEntry all = 1; }
+        message AEntry { string key = 1; repeated AEntry value = 2; }"#;
+
+    host().block_on(async {
+        let mock = Mock::start("").await;
+        let mut converter = mock.converter("ProtobufConverter", "");
+        let mut read = async |start: &[u8], rest: &[u8]| {
+            let data = converter.decode("t", Some([start, rest].concat().into())).await.unwrap();
+            serde_json::from_str::<serde_json::Value>(&payload(&data)).unwrap()
+        };
+
+        let start = mock.add("event", Format::Protobuf, event, &[]);
+        for _ in 0..2 {
+            assert_eq!(read(&start, b"\0\n\x05hello").await, json!({ "id": "hello", "details": null }));
+            let value = &read(&start, nested).await["details"]["fields"]["k"];
+            assert_eq!(value["kind_0"]["list_value"]["values"][0]["kind_0"]["bool_value"], true);
+        }
+
+        let start = mock.add("list", Format::Protobuf, list, &[]);
+        let link = |next, n: i32, others| json!({ "next": next, "n": n, "others": others });
+        let last = |n| link(json!(null), n, json!([]));
+        assert_eq!(
+            read(&start, b"\0\n\x02\x10\x01\x1a\x00\x1a\x04\n\x02\x10\x02").await,
+            link(last(1), 0, json!([last(0), link(last(2), 0, json!([]))]))
+        );
+
+        let start = mock.add("entries", Format::Protobuf, entries, &[]);
+        assert_eq!(read(&start, b"\0\n\x03\n\x01a").await, json!({ "all": [["a", []]] }));
+    });
+}
+
+#[test]
+fn a_protobuf_record_that_is_nested_too_deeply_is_refused() {
+    let nested = |depth: usize| {
+        let mut message = Vec::new();
+        for _ in 0..depth {
+            let length = message.len();
+            message = [&[10, length as u8 | 0x80, (length >> 7) as u8], &message[..]].concat();
+        }
+        [&[0], &message[..]].concat()
+    };
+    host().block_on(async {
+        let mock = Mock::start("").await;
+        let start = mock.add("s", Format::Protobuf, "syntax = \"proto3\"; message L { L next = 1; }", &[]);
+        let deep = mock
+            .converter("ProtobufConverter", "")
+            .decode("t", Some([start.clone(), nested(90)].concat().into()))
+            .await;
+        assert!(deep.is_ok(), "{deep:?}");
+        assert!(matches!(read(&mock, "ProtobufConverter", start, &nested(5000)).await, Err(Error::Data(_))));
+    });
+}
+
+#[test]
+fn the_binary_converter_passes_bytes_and_delegates_the_rest() {
+    const CLASS: &str = "io.debezium.converters.BinaryDataConverter";
+    let serialised = data(r#"{"type":"bytes"} = "aGVsbG8=""#);
+    host().block_on(async {
+        let mock = Mock::start("").await;
+        let converter = |keys: &str| Converter::new(&host().runtime(), CLASS, &config(keys), false).unwrap();
+        let mut json =
+            converter("delegate.converter.type=JsonConverter; delegate.converter.type.schemas.enable=false");
+        assert_eq!(text(json.encode("t", &serialised).await.unwrap()), "hello");
+        assert_eq!(text(json.encode("t", &data(ROW)).await.unwrap()), r#"{"id":7}"#);
+        assert_eq!(json.encode("t", &Data::default()).await, Ok(None));
+        assert_eq!(json.decode("t", Some("hello".into())).await.unwrap().value, serialised.value);
+
+        let url = mock.url();
+        let mut avro = converter(&format!(
+            "delegate.converter.type=AvroConverter; delegate.converter.type.schema.registry.url={url}"
+        ));
+        assert_eq!(text(avro.encode("t", &data(ROW)).await.unwrap()), "hex:00000000000e");
+
+        let refused = converter("").encode("t", &data(ROW)).await;
+        assert!(matches!(refused, Err(Error::Data(text)) if text.contains("delegate.converter.type")));
+    });
+
+    let keys = config(&format!("value.converter={CLASS}; value.converter.delegate.converter.type=Avro"));
+    assert_eq!(
+        Converter::problems(&keys)[0].key,
+        "value.converter.delegate.converter.type.schema.registry.url"
+    );
+}
+
+#[test]
 fn what_would_never_end_is_refused() {
     let doubling = (1..40).fold(r#"{"type":"record","name":"T0","fields":[]}"#.to_owned(), |inner, level| {
         let fields = format!(r#"{{"name":"a","type":{inner}}},{{"name":"b","type":"T{}"}}"#, level - 1);
         format!(r#"{{"type":"record","name":"T{level}","fields":[{fields}]}}"#)
     });
     let empty_items = r#"{"type":"array","items":{"type":"record","name":"E","fields":[]}}"#;
-    let cases: [(_, &str, &[u8], _); 5] = [
+    let cases: [(_, &str, &[u8], _); 4] = [
         (
             "AvroConverter",
             r#"{"type":"record","name":"L","fields":[{"name":"n","type":["null","L"]}]}"#,
             &[0],
             "recursive",
         ),
-        ("ProtobufConverter", "syntax = \"proto3\"; message L { L next = 1; }", &[0], "recursive"),
         ("JsonSchemaConverter", r##"{"type":"object","properties":{"n":{"$ref":"#"}}}"##, b"{}", "recursive"),
         ("AvroConverter", &doubling, &[], "16 MiB"),
         ("AvroConverter", empty_items, &[0xfe, 0xff, 0xff, 0xff, 0xff, 0x7f, 0], "MiB of memory"),

@@ -1,10 +1,12 @@
 //! The Connect schema of a Protobuf message.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use milena_connect_api::{Config, Field, Result, Schema, Type};
 use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor, OneofDescriptor};
 
+use super::recursion::Outline;
 use super::{DATE, DECIMAL, ENUM, PRECISION, TAG, TIME, TIMESTAMP, TYPE, UNION, is_wrapper};
 use crate::cache::own_weight;
 use crate::model::{Logical, structure};
@@ -43,21 +45,28 @@ pub fn plain_fields(message: &MessageDescriptor) -> Vec<FieldDescriptor> {
     declared.filter(|field| field.containing_oneof().is_none_or(|oneof| oneof.is_synthetic())).collect()
 }
 
-pub fn interpret(message: &MessageDescriptor, options: Options) -> Result<Schema> {
-    Interpreter { options, unfolding: Unfolding::default() }.message(message)
+/// The `endless` types are written out only where `outline` has a message. Elsewhere they are structs without fields.
+pub fn interpret(
+    message: &MessageDescriptor,
+    options: Options,
+    endless: &BTreeSet<String>,
+    outline: &Outline,
+) -> Result<Schema> {
+    Interpreter { options, endless, unfolding: Unfolding::default() }.message(message, Some(outline))
 }
 
-struct Interpreter {
+struct Interpreter<'e> {
     options: Options,
+    endless: &'e BTreeSet<String>,
     unfolding: Unfolding,
 }
 
-impl Interpreter {
+impl Interpreter<'_> {
     fn name<'a>(&self, full: &'a str) -> &'a str {
         if self.options.has_full_names { full } else { full.rsplit('.').next().unwrap_or(full) }
     }
 
-    fn message(&mut self, message: &MessageDescriptor) -> Result<Schema> {
+    fn message(&mut self, message: &MessageDescriptor, outline: Option<&Outline>) -> Result<Schema> {
         let unwraps = self.options.unwraps_records || self.options.wraps_optional;
         if let Some(kind) = message.get_field(1).and_then(|value| scalar(&value.kind()))
             && unwraps
@@ -65,11 +74,15 @@ impl Interpreter {
         {
             return Ok(Schema::new(kind));
         }
-        self.unfolding.enter(message.full_name())?;
+        if outline.is_none() && self.endless.contains(message.full_name()) {
+            return Ok(Schema::new(Type::Struct(Vec::new())).named(self.name(message.full_name())));
+        }
+        self.unfolding.enter("")?;
         let mut fields = Vec::new();
         for (index, oneof) in unions(message).enumerate() {
-            let members =
-                oneof.fields().map(|field| Ok(Field::new(field.name(), self.field(&field)?.or_null())));
+            let members = oneof
+                .fields()
+                .map(|field| Ok(Field::new(field.name(), self.field(&field, outline)?.or_null())));
             let schema = Schema::new(Type::Struct(members.collect::<Result<_>>()?));
             let name = if self.options.numbers_unions {
                 format!("{}_{index}", oneof.name())
@@ -82,16 +95,17 @@ impl Interpreter {
             ));
         }
         for field in plain_fields(message) {
-            fields.push(Field::new(field.name(), self.field(&field)?));
+            fields.push(Field::new(field.name(), self.field(&field, outline)?));
         }
         let schema = Schema::new(structure(fields)?).named(self.name(message.full_name()));
-        self.unfolding.leave(message.full_name(), own_weight(&schema))?;
+        self.unfolding.leave("", own_weight(&schema))?;
         Ok(schema)
     }
 
-    fn field(&mut self, field: &FieldDescriptor) -> Result<Schema> {
+    /// `parent` is the outline of the message that has the field.
+    fn field(&mut self, field: &FieldDescriptor, parent: Option<&Outline>) -> Result<Schema> {
         self.unfolding.enter("")?;
-        let mut schema = self.single(field)?;
+        let mut schema = self.single(field, parent.and_then(|parent| parent.field(field.number())))?;
         let bytes = own_weight(&schema);
         if field.is_list() && !matches!(schema.kind, Type::Map(..)) {
             schema = Schema::new(Type::Array(Arc::new(schema.or_null()))).or_null();
@@ -102,7 +116,7 @@ impl Interpreter {
         Ok(schema.with_parameter(TAG, field.number().to_string()))
     }
 
-    fn single(&mut self, field: &FieldDescriptor) -> Result<Schema> {
+    fn single(&mut self, field: &FieldDescriptor, outline: Option<&Outline>) -> Result<Schema> {
         let kind = field.kind();
         let schema = match &kind {
             Kind::Enum(of) => {
@@ -114,7 +128,7 @@ impl Interpreter {
                     schema.with_parameter(format!("{ENUM}.{}", value.name()), value.number().to_string())
                 })
             }
-            Kind::Message(of) => self.nested(field, of)?,
+            Kind::Message(of) => self.nested(field, of, outline)?,
             _ => {
                 let schema = Schema::new(match (&kind, meta(field, "connect.type").as_deref()) {
                     (Kind::Int32, Some("int8")) => Type::Int8,
@@ -133,7 +147,12 @@ impl Interpreter {
         Ok(schema.or_null())
     }
 
-    fn nested(&mut self, field: &FieldDescriptor, of: &MessageDescriptor) -> Result<Schema> {
+    fn nested(
+        &mut self,
+        field: &FieldDescriptor,
+        of: &MessageDescriptor,
+        outline: Option<&Outline>,
+    ) -> Result<Schema> {
         let entry: Vec<_> = of.fields().take(3).collect();
         Ok(match (of.full_name(), &entry[..], of.full_name().strip_suffix("Entry")) {
             (DECIMAL, ..) => {
@@ -149,10 +168,19 @@ impl Interpreter {
             (_, [key, value], Some(name))
                 if (field.is_list() || field.is_map()) && (key.name(), value.name()) == ("key", "value") =>
             {
-                let kind = Type::Map(Arc::new(self.field(key)?), Arc::new(self.field(value)?));
+                // an entry whose value is a list of the same entries would never end
+                let is_list = |part: &FieldDescriptor| part.is_list() || part.is_map();
+                if outline.is_none()
+                    && self.endless.contains(of.full_name())
+                    && (is_list(key) || is_list(value))
+                {
+                    return self.message(of, None);
+                }
+                let kind =
+                    Type::Map(Arc::new(self.field(key, outline)?), Arc::new(self.field(value, outline)?));
                 Schema::new(kind).named(snake_case(self.name(name)))
             }
-            _ => self.message(of)?,
+            _ => self.message(of, outline)?,
         })
     }
 }

@@ -3,6 +3,7 @@
 mod describe;
 mod interpret;
 mod read;
+mod recursion;
 mod write;
 
 use std::borrow::Cow;

@@ -1,12 +1,13 @@
 //! Reads a Protobuf record.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use milena_connect_api::{Config, Data, Error, Field, Result, Schema, Type, Value};
 use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, ReflectMessage, Value as Proto};
 
 use super::interpret::{Options, interpret, plain_fields, unions};
+use super::recursion::{Outline, endless_types};
 use crate::cache::weight;
 use crate::java::{Decimal, epoch_days};
 use crate::model::{Budget, Logical, in_field, integer_as, refuse};
@@ -19,7 +20,15 @@ pub struct ProtobufReader {
     file: milena_schema::Schema,
     version: Option<i32>,
     options: Options,
-    schemas: BTreeMap<String, Arc<Schema>>,
+    schemas: BTreeMap<String, Known>,
+}
+
+/// The schema of the last record of one message type.
+struct Known {
+    schema: Arc<Schema>,
+    endless: Arc<BTreeSet<String>>,
+    /// Empty unless there are endless types: all other records of a type have the same schema.
+    outline: Outline,
 }
 
 impl ProtobufReader {
@@ -32,27 +41,38 @@ impl ProtobufReader {
             schemas: BTreeMap::new(),
         }
     }
+
+    fn schema(&mut self, record: &DynamicMessage) -> Result<Arc<Schema>> {
+        let of = record.descriptor();
+        let known = self.schemas.get(of.full_name());
+        let endless = match known {
+            Some(known) => known.endless.clone(),
+            None => Arc::new(endless_types(&of)?),
+        };
+        let outline = if endless.is_empty() { Outline::default() } else { Outline::of(record) };
+        if let Some(known) = known.filter(|known| known.outline == outline) {
+            return Ok(known.schema.clone());
+        }
+
+        let schema = interpret(&of, self.options, &endless, &outline)?;
+        let schema = Arc::new(Schema { version: self.version, ..schema });
+        if self.schemas.len() >= SCHEMAS_MAX {
+            self.schemas.clear();
+        }
+        self.schemas.insert(of.full_name().to_owned(), Known { schema: schema.clone(), endless, outline });
+        Ok(schema)
+    }
 }
 
 impl Reader for ProtobufReader {
     fn weight(&self) -> usize {
-        self.schemas.values().map(|schema| weight(schema)).sum()
+        self.schemas.values().map(|known| weight(&known.schema)).sum()
     }
 
     fn read(&mut self, mut payload: &[u8]) -> Result<Data> {
         let of = self.file.message(&mut payload).map_err(|error| Error::Data(error.to_string()))?;
-        let schema = match self.schemas.get(of.full_name()) {
-            Some(known) => known.clone(),
-            None => {
-                let schema = Arc::new(Schema { version: self.version, ..interpret(&of, self.options)? });
-                if self.schemas.len() >= SCHEMAS_MAX {
-                    self.schemas.clear();
-                }
-                self.schemas.insert(of.full_name().to_owned(), schema.clone());
-                schema
-            }
-        };
         let decoded = DynamicMessage::decode(of, payload).map_err(|error| Error::Data(error.to_string()))?;
+        let schema = self.schema(&decoded)?;
         Ok(Data::new(&schema, message(&schema, &decoded, &mut Budget::default())?))
     }
 }
