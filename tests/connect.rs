@@ -6,6 +6,8 @@
 #[path = "connect/confinement.rs"]
 mod confinement;
 mod support;
+#[path = "connect/validation.rs"]
+mod validation;
 
 use std::fs;
 use std::path::Path;

@@ -374,6 +374,167 @@ def sink_modes():
     reports("tombstone", {**base, **keyed, **creating, "topics": "quoted", "table.name.format": "other"}, "delete.enabled")
 
 
+def confluent_sink(name, **keys):
+    """Upserts the topic `name` into the table of that name in the database of that name."""
+    address = {"connection.url": f"jdbc:postgresql://127.0.0.1:{postgres.port}/{name}", "connection.user": "postgres"}
+    modes = {"pk.mode": "record_key", "insert.mode": "upsert", "delete.enabled": "true"}
+    return {"connector.class": CONFLUENT, "topics": name, **address, **modes, **{key.replace("_", "."): value for key, value in keys.items()}}
+
+
+def freeze_and_replace(name, config, old_records):
+    """A worker is frozen while Postgres blocks its task. Another one writes n = 3, and then the first continues."""
+    topics = {f"{what}_storage_topic": f"{name}-{what}" for what in ("config", "offset", "status")}
+    former = Worker(stack, broker, group_id=name, **topics)
+    with subprocess.Popen(postgres.psql(name), stdin=subprocess.PIPE, text=True) as blocker:
+        print(f"BEGIN; LOCK TABLE {name};", file=blocker.stdin, flush=True)
+        locks = f"SELECT pid FROM pg_locks WHERE relation = '{name}'::regclass AND "
+        until("the table is locked", lambda: postgres.sql(locks + "granted", name))
+        produce(name, old_records)
+        former.put(name, config)
+        session = until("the task waits for the table", lambda: former.check(name) and postgres.sql(locks + "NOT granted", name))
+        former.process.send_signal(signal.SIGSTOP)
+
+    produce(name, [(1, {"n": 3})])
+    present = Worker(stack, broker, group_id=name, **topics)
+    row = f"SELECT n FROM {name}"
+    until("the next owner writes", lambda: present.check(name) and postgres.sql(row, name) == "3")
+    until("it commits", lambda: f'"kafka_offset": {len(old_records) + 1}' in json.dumps(present.call("GET", f"/connectors/{name}/offsets")))
+
+    former.process.send_signal(signal.SIGCONT)
+    until("the former task has no session", lambda: not postgres.sql(f"SELECT 1 FROM pg_stat_activity WHERE pid = {session}"))
+    expect(f"the row of {name} after the former task has continued", postgres.sql(row, name), "3")
+    produce(name, [(1, {"n": 4})])
+    until("the sink goes on", lambda: present.check(name) and postgres.sql(row, name) == "4")
+    former.kill()
+    present.kill()
+
+
+def frozen_before_writing():
+    database("before", "CREATE TABLE before (id int PRIMARY KEY, n int)")
+    freeze_and_replace("before", confluent_sink("before", auto_evolve="true"), [(1, {"n": 1, "added": 1})])
+
+
+def frozen_while_writing():
+    """The user may only change rows. The refused record makes the former task write the others one by one."""
+    database("during", """CREATE TABLE during (id int PRIMARY KEY, n int CHECK (n > 0)); REVOKE CREATE ON SCHEMA public FROM PUBLIC;
+        CREATE ROLE writer LOGIN PASSWORD 'hunter'; GRANT SELECT, INSERT, UPDATE ON during TO writer""")
+    config = confluent_sink("during", connection_user="writer", connection_password="hunter", errors_tolerance="all")
+    freeze_and_replace("during", config, [(1, {"n": 1}), (1, {"n": -1}), (1, {"n": 2})])
+
+
+def frozen_before_committing():
+    """The former task keeps its locks, so the next owner must end its session."""
+    database("holding", "CREATE TABLE holding (id int PRIMARY KEY, n int); CREATE ROLE keeper LOGIN PASSWORD 'hunter'; GRANT ALL ON holding TO keeper")
+    freeze_and_replace("holding", confluent_sink("holding", connection_user="keeper", connection_password="hunter"), [(1, {"n": 1})])
+    expect("a session was ended", "terminating connection due to administrator command" in Path(postgres.log).read_text("utf-8"), True)
+
+
+def fence_allows_going_back():
+    """Offsets are reset; then connector and topic are created again; then the user may not take locks."""
+    database("back", "CREATE TABLE back (id int PRIMARY KEY, n int)")
+    has = lambda n: until(f"the row has {n}", lambda: worker.check("back") and postgres.sql("SELECT n FROM back", "back") == str(n))
+    produce("back", [(1, {"n": 1}), (1, {"n": 2})])
+    worker.put("back", confluent_sink("back"))
+    has(2)
+
+    worker.call("PUT", "/connectors/back/stop")
+    until("the offsets are reset", lambda: worker.call("DELETE", "/connectors/back/offsets")[0] == 200)
+    postgres.sql("UPDATE back SET n = 0", "back")
+    worker.call("PUT", "/connectors/back/resume")
+    has(2)
+
+    stop("back")
+    until("the task has stopped", lambda: not postgres.sql("SELECT 1 FROM pg_stat_activity WHERE datname = 'back' AND application_name = 'milena'"))
+    subprocess.run([broker.argv[0], "topic", "delete", "back", "-b", broker.address], check=True, capture_output=True)
+    produce("back", [(1, {"n": 5})])
+    worker.put("back", confluent_sink("back"))
+    has(5)
+
+    postgres.sql("""CREATE ROLE lockless LOGIN PASSWORD 'hunter'; GRANT ALL ON back TO lockless;
+        REVOKE EXECUTE ON FUNCTION pg_advisory_xact_lock(int, int) FROM PUBLIC""", "back")
+    worker.put("back", confluent_sink("back", connection_user="lockless", connection_password="hunter"))
+    until("the log names the missing fence", lambda: "cannot call pg_advisory_xact_lock" in Path(worker.log).read_text("utf-8"))
+    produce("back", [(1, {"n": 6})])
+    has(6)
+    stop("back")
+
+
+def assignment_casts():
+    """Each column gets what Postgres assigns to it from the typed value that a JDBC driver sends."""
+    double, single = {"type": "double"}, {"type": "float"}
+    decimal = {"type": "bytes", "name": "org.apache.kafka.connect.data.Decimal", "parameters": {"scale": "2"}}
+    named = lambda kind, name: {"type": kind, "name": f"io.debezium.time.{name}"}
+    zoned = (named("string", "ZonedTimestamp"), "2020-01-01T01:00:00+02:00", "timestamptz '2020-01-01 01:00+02'")
+    millis = (named("int64", "Timestamp"), 86_461_000, "timestamp '1970-01-02 00:01:01'")
+    cases = [
+        ("int", double, 3.0, "3.0::float8"), ("bigint", double, 2.5, "2.5::float8"), ("bigint", double, 1e18, "1e18::float8"),
+        ("smallint", single, -3.5, "-3.5::float4"), ("bigint", decimal, "ASw=", "3.00"), ("int", decimal, "APo=", "2.50"),
+        ("pieces", double, 7.6, "7.6::float8"), ("numeric(4,1)", decimal, "AP8=", "2.55"), ("money", decimal, "AP8=", "2.55"),
+        ("int[]", {"type": "array", "items": double}, [1.0, 2.6], "'{1,2.6}'::float8[]"), ("real", {"type": "int64"}, 5, "5::int8"),
+        ("text", {"type": "boolean"}, True, "true"), *((kind, *zoned) for kind in ("date", "time", "timetz", "timestamp")),
+        *((kind, *millis) for kind in ("date", "time", "timestamptz")), ("timestamp", named("int32", "Date"), 1, "date '1970-01-02'"),
+        ("time", named("string", "IsoTimestamp"), "2020-01-01T10:00:00Z", "timestamp '2020-01-01 10:00'"),
+        ("time", named("int64", "MicroDuration"), 61_000_000, "interval '61 s'"), ("interval", named("int32", "Time"), 61_000, "time '00:01:01'"),
+        ("interval", named("string", "IsoTime"), "10:00:00Z", "time '10:00'"),
+    ]  # fmt: skip
+    columns = changes.columns(kind for kind, *_ in cases)
+    database("casts", f"""SET TimeZone = UTC; CREATE DOMAIN amount AS int; CREATE DOMAIN pieces AS amount;
+        CREATE TABLE casts (id int PRIMARY KEY, {columns}); INSERT INTO casts VALUES (0, {', '.join(typed for *_, typed in cases)})""")
+
+    def line(key_type, key, has_value=True):
+        fields = [{**schema, "field": f"c{number}"} for number, (_, schema, *_) in enumerate(cases)]
+        value = {"schema": {"type": "struct", "fields": fields}, "payload": {f"c{number}": case[2] for number, case in enumerate(cases)}}
+        return f"{json.dumps({'schema': {'type': key_type}, 'payload': key})}\t{json.dumps(value) if has_value else ''}\n"
+
+    # in one batch: a key of another type, one that is deleted as it was stored, and one that is out of range
+    lines = [line("int32", 1), line("double", 2.6), line("double", 2.6, False), line("double", 1e10), line("double", 4.0)]
+    expect("kcat", broker.kcat("-PZ", "-K", "\t", "-t", "casts", input="".join(lines).encode()).returncode, 0)
+    worker.put("casts", confluent_sink("casts", pk_fields="id", errors_tolerance="all", errors_log_enable="true"))
+    until("the last row is written", lambda: worker.check("casts") and postgres.sql("SELECT 1 FROM casts WHERE id = 4", "casts"))
+    rows = [row.split("|", 1) for row in postgres.sql("SELECT * FROM casts ORDER BY id", "casts").splitlines()]
+    expect("the rows", rows, [[key, rows[0][1]] for key in ("0", "1", "4")])
+    stop("casts")
+
+
+def recipe_keeps_nulls():
+    """The two configurations of "Copy a database" in the manual, with the addresses of this server."""
+    manual = (Path(__file__).parents[2] / "docs" / "connect-postgres.md").read_text("utf-8")
+    source, sink = (json.loads(block.split("```")[0])["config"] for block in manual.split("```json")[1:3])
+    database("shop", "CREATE TABLE orders (id int PRIMARY KEY, paid timestamptz DEFAULT now(), state text DEFAULT 'new'); INSERT INTO orders VALUES (1, NULL, NULL)")
+    database("shop_copy", "")
+    source.update({"database.hostname": "127.0.0.1", "database.port": str(postgres.port), "slot.name": "shop"})
+    sink.update({"connection.url": f"jdbc:postgresql://127.0.0.1:{postgres.port}/shop_copy"})
+    for name, config in (("shop", source), ("shop_copy", sink)):
+        worker.put(name, config)
+        expect(f"the warnings of {name}", worker.call("PUT", f"/connectors/{name}/config", config)[1].get("warnings"), None)
+    copied = lambda: postgres.sql("SELECT id, paid, state FROM shop_public_orders", "shop_copy", check=False)
+    expect("the copy", until("the row is copied", lambda: worker.check("shop", "shop_copy") and copied()), "1||")
+    stop("shop")
+    stop("shop_copy")
+
+
+def binary_outbox():
+    table = "CREATE TABLE outbox (id int PRIMARY KEY, aggregatetype text, aggregateid text, payload bytea); INSERT INTO outbox VALUES (1, 'letter', '1', 'hello')"
+    router = {"transforms": "o", "transforms.o.type": "io.debezium.transforms.outbox.EventRouter"}
+    worker.put("outbox", {**database("outbox", table), **router, "value.converter": "io.debezium.converters.BinaryDataConverter"})
+    records = until("the message arrives", lambda: worker.check("outbox") and broker.read("outbox.event.letter"))
+    expect("the payload", [record["value"] for record in records], ["hello"])
+    stop("outbox")
+
+
+def sink_validation():
+    database("tried", "CREATE ROLE tried LOGIN PASSWORD 'right'")
+
+    def errors(**keys):
+        config = {"name": "tried", **confluent_sink("tried", connection_user="tried", **keys)}
+        answer = until("the worker answers", lambda: (reply := worker.call("PUT", f"/connector-plugins/{CONFLUENT}/config/validate", config))[0] == 200 and reply[1])
+        return {entry["value"]["name"]: entry["value"]["errors"][0] for entry in answer["configs"] if entry["value"]["errors"]}
+
+    expect("the errors of a right login", errors(connection_password="right"), {})
+    refusal = errors(connection_password="hunter")["connection.url"]
+    expect(refusal, ("password authentication failed" in refusal, "hunter" in refusal), (True, False))
+
+
 def expanding_records():
     """A record of 2 KB whose bit strings would take 800 MB as text is refused, and the next one is written."""
     database("bounded", "")
@@ -391,6 +552,11 @@ def expanding_records():
 CHECKS = [
     logins, encryption, quiet_slot, snapshot_modes, snapshot_under_load, interrupted_snapshot, old_changes, replica_identities, unchanged_values, row_security,
     partitioned_tables, advanced_slot, invalidated_slot, source_errors, types_round_trip, truncation, sink_modes, expanding_records,
+]  # fmt: skip
+
+CHECKS += [
+    frozen_before_writing, frozen_while_writing, frozen_before_committing, fence_allows_going_back, assignment_casts, recipe_keeps_nulls, binary_outbox,
+    sink_validation,
 ]  # fmt: skip
 
 with scratch() as stack:

@@ -46,8 +46,28 @@ pub trait Sink: Send {
     /// passes them one by one to find those that `errors.tolerance` applies to.
     fn put<'a>(&'a mut self, records: &'a [SinkRecord]) -> BoxFuture<'a, Result<()>>;
 
+    /// Like `put`, for a sink that keeps former owners of a partition from writing. The runtime calls this one, with
+    /// records of one partition.
+    fn put_owned<'a>(
+        &'a mut self,
+        records: &'a [SinkRecord],
+        ownership: &'a dyn Ownership,
+    ) -> BoxFuture<'a, Result<()>> {
+        let _ = ownership;
+        self.put(records)
+    }
+
     /// Makes all taken records durable. The runtime then commits their offsets.
     fn flush(&mut self) -> BoxFuture<'_, Result<()>>;
+}
+
+/// The right of a sink task to a partition. A task that was frozen or cut off may have lost it without knowing.
+pub trait Ownership: Sync {
+    /// A name for the partition within the consumer group, which is the same for each of its owners.
+    fn name(&self) -> String;
+
+    /// Asks the coordinator of the group. `Ok` means that no later owner had the partition when the call began.
+    fn confirm(&self) -> BoxFuture<'_, Result<()>>;
 }
 
 /// What a task starts with.

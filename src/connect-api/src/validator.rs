@@ -22,6 +22,6 @@ pub trait Validator: Send + Sync {
     /// warns about each key that nothing reads.
     fn reads(&self, key: &str, config: &Config) -> bool {
         let _ = (key, config);
-        true
+        false
     }
 }

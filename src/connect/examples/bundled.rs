@@ -34,7 +34,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let plugins = [milena_connect_files::plugins(), milena_connect_postgres::plugins()].concat();
     let host = milena_host::Host::new(Default::default())?;
     host.block_on(async {
-        let worker = Worker::start(&host.runtime(), config, plugins).await?;
+        let validators = milena_connect_postgres::validators();
+        let worker = Worker::start_with_validators(&host.runtime(), config, plugins, validators).await?;
         println!("connect at http://{}", worker.addresses()[0]);
         host.shutdown_signal()?.next().await;
         worker.stop().await;

@@ -31,6 +31,7 @@ mod tests;
 mod topic_creation;
 mod topic_pattern;
 mod validate;
+mod warnings;
 mod worker;
 
 pub use own_secrets::OwnSecrets;

@@ -172,7 +172,7 @@ impl WorkerConfig {
                 Some(_) => items(&values, "listeners", listener)?,
                 None => vec![Endpoint { host: "127.0.0.1".to_owned(), port: 8083 }],
             },
-            warnings: values.0.keys().filter(|key| !has_effect(key)).map(|key| ignored(key)).collect(),
+            warnings: warnings(&values),
             login: None,
             allowed_paths: values.get(ALLOWED_PATHS).is_some().then_some(allowed_paths),
             own_secrets,
@@ -311,6 +311,11 @@ fn has_effect(name: &str) -> bool {
         || is_under_prefix(name)
         || SecuritySettings::is_key(name)
         || clients::is_supported(name)
+}
+
+fn warnings(values: &Config) -> Vec<String> {
+    let unknown = values.0.keys().filter(|key| !has_effect(key)).map(|key| ignored(key));
+    unknown.chain(crate::warnings::of_worker(values)).collect()
 }
 
 fn ignored(key: &str) -> String {

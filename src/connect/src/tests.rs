@@ -101,10 +101,58 @@ fn validation_names_each_wrong_key() {
 }
 
 #[test]
+fn each_key_of_a_connector_without_effect_is_named() {
+    let read = "name=n\nconnector.class=In\nport=1\nerrors.tolerance=all\nproducer.override.acks=1\n\
+        topic.creation.groups=g\ntopic.creation.g.include=a\ntopic.creation.default.partitions=1\n\
+        value.converter=BinaryDataConverter\nvalue.converter.delegate.converter.type=Avro\n\
+        value.converter.delegate.converter.type.schema.registry.ssl.keystore.location=a\n\
+        header.converter=Json\nheader.converter.schemas.enable=false\n\
+        transforms=a.b\ntransforms.a.b.type=ReplaceField$Value\ntransforms.a.b.blacklist=x\ntransforms.a.b.predicate=p\n\
+        predicates=p\npredicates.p.type=HasHeaderKey\npredicates.p.name=h";
+    let warnings = |more: &str| {
+        let config = config(&format!("{read}\n{more}"));
+        crate::warnings::of_connector(plugins().of(&config).unwrap(), None, &config)
+    };
+    assert_eq!(warnings(""), [""; 0]);
+
+    for (key, reason) in [
+        ("prot", "this connector does not use it"),
+        ("topics", "this connector does not use it"),
+        ("producer.acks", "this connector does not use it"),
+        ("producer.override.ssl.keystore.locaton", "this connector does not use it"),
+        ("topic.creation.h.include", "this connector does not use it"),
+        ("key.converter.schemas.enable", "it counts only if the same configuration sets `key.converter`"),
+        ("value.converter.schemas.enable", "BinaryDataConverter does not use it"),
+        ("value.converter.delegate.converter.type.schemas.enable", "AvroConverter does not use it"),
+        ("transforms.a.b.fields", "ReplaceField$Value does not use it"),
+        ("transforms.c.type", "its alias is not listed in `transforms`"),
+        ("predicates.p.negate", "HasHeaderKey does not use it"),
+    ] {
+        assert_eq!(warnings(&format!("{key}=x")), [format!("`{key}` has no effect: {reason}")]);
+    }
+
+    let many: String = (0..1000).map(|number| format!("key{number}=x\n")).collect();
+    assert_eq!(warnings(&many).len(), 101);
+}
+
+#[test]
+fn a_worker_names_the_keys_that_its_converters_and_providers_ignore() {
+    let text = "key.converter.schemas.enable=false\nvalue.converter=StringConverter\n\
+        value.converter.schemas.enable=false\nconfig.providers.file.class=a.B";
+    assert_eq!(
+        worker(text).unwrap().warnings,
+        [
+            "`config.providers.file.class` has no effect: its provider is not listed in `config.providers`",
+            "`value.converter.schemas.enable` has no effect: StringConverter does not use it",
+        ]
+    );
+}
+
+#[test]
 fn a_disabled_class_is_not_found_under_any_name() {
-    let left = Plugins::without(plugins().0, &["In"]).unwrap();
+    let left = Plugins::without(plugins().all, &["In"]).unwrap();
     assert!(left.find("a.InConnector").is_none() && left.find("Out").is_some());
-    assert!(Plugins::without(plugins().0, &["Inn"]).is_err());
+    assert!(Plugins::without(plugins().all, &["Inn"]).is_err());
 }
 
 #[test]

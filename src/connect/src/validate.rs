@@ -99,6 +99,13 @@ pub(crate) fn problems(worker: &WorkerConfig, plugin: &Plugin, resolved: &Resolv
     problems
 }
 
+/// One sentence for each key without effect.
+pub(crate) async fn warnings(worker: &Inner, config: &Config) -> Vec<String> {
+    let Ok(plugin) = worker.plugins.of(config) else { return Vec::new() };
+    let resolved = worker.config.providers.fetch(&worker.runtime, config).await;
+    crate::warnings::of_connector(plugin, worker.plugins.validator(plugin), &resolved.config)
+}
+
 /// What the connector finds when it tries a valid configuration against the other system.
 pub(crate) async fn try_out(worker: &Inner, plugin: &Plugin, config: &Config) -> Vec<Problem> {
     let Some(validator) = worker.plugins.validator(plugin) else { return Vec::new() };

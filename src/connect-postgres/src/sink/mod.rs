@@ -1,5 +1,7 @@
 //! The sink connector. Each batch of records is one transaction, sent without waiting for answers.
 
+mod cast;
+mod fence;
 mod row;
 mod settings;
 mod statement;
@@ -13,7 +15,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::{BufMut, BytesMut};
-use milena_connect_api::{BoxFuture, Context, Error, Open, Plugin, Result, Schema, Sink, SinkRecord, Value};
+use milena_connect_api::{
+    BoxFuture, Context, Error, Open, Ownership, Plugin, Result, Schema, Sink, SinkRecord, Value,
+};
 use postgres_protocol::IsNull;
 use postgres_protocol::escape::escape_literal;
 use postgres_protocol::message::frontend;
@@ -38,13 +42,13 @@ pub fn plugins() -> [Plugin; 2] {
     [
         Plugin {
             check: |config| Settings::read(Flavor::Confluent, config).err().unwrap_or_default(),
-            ..plugin("io.confluent.connect.jdbc.JdbcSinkConnector", Flavor::Confluent, |context| {
+            ..plugin(Flavor::Confluent.class(), Flavor::Confluent, |context| {
                 Box::pin(open(Flavor::Confluent, context))
             })
         },
         Plugin {
             check: |config| Settings::read(Flavor::Debezium, config).err().unwrap_or_default(),
-            ..plugin("io.debezium.connector.jdbc.JdbcSinkConnector", Flavor::Debezium, |context| {
+            ..plugin(Flavor::Debezium.class(), Flavor::Debezium, |context| {
                 Box::pin(open(Flavor::Debezium, context))
             })
         },
@@ -53,16 +57,27 @@ pub fn plugins() -> [Plugin; 2] {
 
 async fn open(flavor: Flavor, context: Context) -> Result<Box<dyn Sink>> {
     let settings = Settings::read(flavor, &context.config).map_err(crate::invalid)?;
-    let connection = Connection::open(&context.runtime, &settings.login).await?;
+    let mut connection = Connection::open(&context.runtime, &settings.login).await?;
+
+    let has_locks = fence::has_locks(&mut connection).await?;
+    if !has_locks {
+        tracing::warn!(
+            "The sink {} cannot call pg_advisory_xact_lock, so a task that is frozen while it writes is not fenced",
+            context.connector
+        );
+    }
+
     Ok(Box::new(Task {
         rows: Rows::new(settings),
         database: Database { connection, tables: BTreeMap::new() },
+        has_locks,
     }))
 }
 
 struct Task {
     rows: Rows,
     database: Database,
+    has_locks: bool,
 }
 
 struct Database {
@@ -76,8 +91,8 @@ struct Database {
 struct Shape<'a> {
     table: &'a str,
     action: Action,
-    /// The name of each cell, and what the record has for it.
-    cells: Vec<(&'a str, Content)>,
+    /// The name of each cell, what the record has for it, and the type from which it may be cast.
+    cells: Vec<(&'a str, Content, Option<&'static str>)>,
 }
 
 struct Prepared {
@@ -89,21 +104,37 @@ struct Prepared {
 /// Wrong values and broken constraints are the fault of a record.
 fn blame(failure: Failure) -> Error {
     let is_data = failure.is_one_of(&["22", "23", "42701", "44", "54", "P0"]);
+    // the task has waited for its group longer than a transaction may be idle
+    let was_idle = failure.is_one_of(&["25P03"]);
     match Error::from(failure) {
+        Error::Fatal(text) if was_idle => Error::Retriable(text),
         Error::Fatal(text) if is_data => Error::Data(text),
         other => other,
     }
 }
 
 impl Task {
-    async fn write(&mut self, records: &[SinkRecord]) -> Result<()> {
+    async fn write(&mut self, records: &[SinkRecord], ownership: Option<&dyn Ownership>) -> Result<()> {
+        let result = match self.messages(records).await {
+            Ok(messages) => self.commit(messages, ownership).await,
+            Err(error) => Err(error),
+        };
+        result.inspect_err(|_| self.database.tables.clear())
+    }
+
+    /// Makes the tables fit the records, and returns the messages that write them.
+    async fn messages(&mut self, records: &[SinkRecord]) -> Result<BytesMut> {
         let rows = records
             .iter()
             .filter_map(|record| self.rows.row(record).transpose())
             .collect::<Result<Vec<Row>>>()?;
         let (mut statements, mut messages) = (BTreeMap::new(), BytesMut::new());
         for row in &rows {
-            let cells = row.cells.iter().map(|cell| (cell.name, cell.content)).collect();
+            let cells = row
+                .cells
+                .iter()
+                .map(|cell| (cell.name, cell.content, cast::source_type(cell.schema)))
+                .collect();
             let shape = Shape { table: &row.table, action: row.action, cells };
             if let Some(prepared) = statements.get(&shape) {
                 execute(prepared, row, &mut messages)?;
@@ -116,12 +147,38 @@ impl Task {
                 statements.insert(shape, prepared);
             }
         }
-        // everything up to a Sync is one transaction
-        frontend::sync(&mut messages);
+        Ok(messages)
+    }
+
+    /// Runs the messages as one transaction.
+    async fn commit(&mut self, mut messages: BytesMut, ownership: Option<&dyn Ownership>) -> Result<()> {
+        if messages.is_empty() {
+            return Ok(());
+        }
+
         let connection = &mut self.database.connection;
+        match ownership {
+            Some(ownership) if self.has_locks => fence::begin(connection, ownership).await?,
+            Some(ownership) => {
+                ownership.confirm().await?;
+                connection.query("BEGIN").await?;
+            }
+            None => _ = connection.query("BEGIN").await?,
+        }
+
+        frontend::sync(&mut messages);
         connection.output = messages;
         connection.send().await?;
-        connection.finish().await.map(drop).map_err(blame)
+        match connection.finish().await.map_err(blame) {
+            // deferred constraints are checked now
+            Ok(_) => connection.query("COMMIT").await.map(drop).map_err(blame),
+            // only after this error the connection is used again
+            Err(error @ Error::Data(_)) => {
+                connection.query("ROLLBACK").await?;
+                Err(error)
+            }
+            Err(error) => Err(error),
+        }
     }
 }
 
@@ -201,9 +258,14 @@ impl Database {
         Ok(Some((sql, parameters)))
     }
 
+    /// A column of a domain counts as one of its base type.
     async fn columns(&mut self, table: &str) -> Result<Columns> {
         let sql = format!(
-            "SELECT attname, format_type(atttypid, NULL) FROM pg_attribute WHERE attrelid = to_regclass({}) AND attnum > 0 AND NOT attisdropped",
+            "WITH RECURSIVE typed (name, type) AS ( \
+               SELECT attname, atttypid FROM pg_attribute \
+               WHERE attrelid = to_regclass({}) AND attnum > 0 AND NOT attisdropped \
+               UNION ALL SELECT name, typbasetype FROM typed JOIN pg_type ON oid = type WHERE typtype = 'd') \
+             SELECT name, format_type(type, NULL) FROM typed JOIN pg_type ON oid = type WHERE typtype <> 'd'",
             escape_literal(table)
         );
         Ok(self.connection.rows(&sql).await?.into_iter().map(|[name, kind]| (name, kind)).collect())
@@ -212,7 +274,15 @@ impl Database {
 
 impl Sink for Task {
     fn put<'a>(&'a mut self, records: &'a [SinkRecord]) -> BoxFuture<'a, Result<()>> {
-        Box::pin(async move { self.write(records).await.inspect_err(|_| self.database.tables.clear()) })
+        Box::pin(self.write(records, None))
+    }
+
+    fn put_owned<'a>(
+        &'a mut self,
+        records: &'a [SinkRecord],
+        ownership: &'a dyn Ownership,
+    ) -> BoxFuture<'a, Result<()>> {
+        Box::pin(self.write(records, Some(ownership)))
     }
 
     /// Each `put` has committed.

@@ -69,6 +69,25 @@ const DEBEZIUM_UNSUPPORTED: &[(&str, &str)] = &[
 ];
 
 impl Flavor {
+    pub fn class(self) -> &'static str {
+        self.choose(
+            "io.confluent.connect.jdbc.JdbcSinkConnector",
+            "io.debezium.connector.jdbc.JdbcSinkConnector",
+        )
+    }
+
+    /// Whether `Settings::read` uses `key`, which is not among `keys`.
+    pub fn also_reads(self, key: &str, config: &Config) -> bool {
+        if let Some(parameter) = key.strip_prefix("connection.") {
+            return parameter == "currentSchema" || tls::PARAMETERS.contains(&parameter);
+        }
+        if key == "table.name.format" {
+            return config.get("collection.name.format").is_none();
+        }
+        // the one value that these may have says what the sink does
+        self.choose(CONFLUENT_UNSUPPORTED, DEBEZIUM_UNSUPPORTED).iter().any(|(name, _)| *name == key)
+    }
+
     pub fn keys(self) -> &'static [Key] {
         self.choose(CONFLUENT_KEYS, DEBEZIUM_KEYS)
     }

@@ -7,7 +7,7 @@ use postgres_protocol::escape::{escape_identifier, escape_literal};
 
 use super::row::{Action, Cell, Content, Row};
 use super::settings::{InsertMode, Settings};
-use super::values;
+use super::{cast, values};
 
 /// Postgres cuts longer names.
 const MAX_NAME_BYTES: usize = 63;
@@ -136,16 +136,23 @@ pub fn statement(table: &str, row: &Row, columns: &Columns, settings: &Settings)
         _ => is_inserted(cell, columns, settings),
     };
     let used: Vec<usize> = (0..row.cells.len()).filter(|&index| is_used(&row.cells[index])).collect();
-    let list = |separator: &str, wanted: Wanted, item: fn(&str, usize) -> String| {
+    let parameter = |cell: &Cell, number: usize| {
+        let target = columns.get(&stored_name(cell.name, settings)).map_or("", String::as_str);
+        cast::parameter(number, cell.schema, target)
+    };
+    let list = |separator: &str, wanted: Wanted, item: fn(&str, String) -> String| {
         let cells = used.iter().map(|&index| &row.cells[index]).zip(1..).filter(|(cell, _)| wanted(cell));
-        cells.map(|(cell, number)| item(&column(cell, settings), number)).collect::<Vec<_>>().join(separator)
+        cells
+            .map(|(cell, number)| item(&column(cell, settings), parameter(cell, number)))
+            .collect::<Vec<_>>()
+            .join(separator)
     };
     let (is_key, is_set): (Wanted, Wanted) =
         (|cell| cell.is_key, |cell| !cell.is_key && cell.content == Content::Given);
-    let equals = |name: &str, number| format!("{name} = ${number}");
+    let equals = |name: &str, parameter: String| format!("{name} = {parameter}");
     let condition = list(" AND ", is_key, equals);
     let insert = format!("INSERT INTO {table} ({})", list(", ", |_| true, |name, _| name.to_owned()));
-    let parameters = list(", ", |_| true, |_, number| format!("${number}"));
+    let parameters = list(", ", |_| true, |_, parameter| parameter);
     let update = |returning: &str| match list(", ", is_set, equals) {
         changes if changes.is_empty() => format!("SELECT FROM {table} WHERE {condition}"),
         changes => format!("UPDATE {table} SET {changes} WHERE {condition}{returning}"),

@@ -119,6 +119,24 @@ fn logical_types_are_written_as_their_column_needs() {
 }
 
 #[test]
+fn a_parameter_is_cast_only_if_its_column_cannot_read_its_text() {
+    let double = Schema::new(Type::Float64);
+    let doubles = Schema::new(Type::Array(Arc::new(double.clone())));
+    let zoned = Schema::logical(Type::String, "io.debezium.time.ZonedTimestamp");
+    for (schema, target, expected) in [
+        (&double, "integer", "$1::float8::integer"),
+        (&Schema::decimal(2), "bigint", "$1::numeric::bigint"),
+        (&doubles, "smallint[]", "$1::float8[]::smallint[]"),
+        (&zoned, "date", "$1::timestamptz::date"),
+        (&double, "numeric", "$1"),
+        (&doubles, "vector", "$1"),
+        (&Schema::new(Type::String), "integer", "$1"),
+    ] {
+        assert_eq!(super::cast::parameter(1, schema, target), expected);
+    }
+}
+
+#[test]
 fn urls_are_read_as_by_the_driver_and_never_repeated() {
     let login =
         url::login("jdbc:postgresql://[::1]:6432/my%20db?user=a&password=p%26+q&currentSchema=s", "b", "c")

@@ -17,7 +17,7 @@ const MAX_JOINED_BYTES: usize = 64 << 20;
 
 /// The logical type of a field. Times have their units in a second.
 #[derive(Clone, Copy, PartialEq, Debug)]
-enum Logical {
+pub enum Logical {
     Decimal,
     VariableDecimal,
     Date,
@@ -32,7 +32,7 @@ enum Logical {
     Text(&'static str),
 }
 
-fn logical(schema: &Schema) -> Option<Logical> {
+pub fn logical(schema: &Schema) -> Option<Logical> {
     let name = schema.name.as_deref()?;
     Some(match name.strip_prefix("io.debezium.").unwrap_or(name) {
         DECIMAL => Logical::Decimal,

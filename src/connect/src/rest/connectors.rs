@@ -67,6 +67,17 @@ async fn accept(worker: &Inner, name: &str, mut config: Config, nulls: &[String]
     )))
 }
 
+/// Adds the field `warnings` to an answer about `config`. Kafka Connect has no such field, so it is left out unless a
+/// key has no effect.
+pub(super) async fn with_warnings(worker: &Inner, config: &Config, answer: Answer) -> Answer {
+    let (status, mut body) = answer?;
+    let warnings = validate::warnings(worker, config).await;
+    if !warnings.is_empty() {
+        body["warnings"] = json!(warnings);
+    }
+    Ok((status, body))
+}
+
 /// Stores `config`, unless the connector has it already.
 fn store(
     worker: &Inner,
@@ -113,13 +124,14 @@ pub(super) async fn create(worker: &Inner, body: &[u8]) -> Answer {
         true => Err(Refusal(StatusCode::CONFLICT, format!("Connector {name} already exists"))),
         false => store(worker, all, name, &config, initial),
     };
-    worker.change(decide).await
+    with_warnings(worker, &config, worker.change(decide).await).await
 }
 
 pub(super) async fn put(worker: &Inner, name: &str, body: &[u8]) -> Answer {
     let (config, nulls) = config_of(&parse(body)?)?;
     let config = accept(worker, name, config, &nulls).await?;
-    worker.change(|all| store(worker, all, name, &config, Target::Started)).await
+    let answer = worker.change(|all| store(worker, all, name, &config, Target::Started)).await;
+    with_warnings(worker, &config, answer).await
 }
 
 pub(super) async fn patch(worker: &Inner, name: &str, body: &[u8]) -> Answer {
@@ -133,7 +145,7 @@ pub(super) async fn patch(worker: &Inner, name: &str, body: &[u8]) -> Answer {
         Some(old) if old.version == version => store(worker, all, name, &config, old.target),
         _ => Err(Refusal(StatusCode::CONFLICT, format!("Connector {name} was changed by another request"))),
     };
-    worker.change(decide).await
+    with_warnings(worker, &config, worker.change(decide).await).await
 }
 
 pub(super) async fn delete(worker: &Inner, name: &str) -> Answer {

@@ -5,7 +5,7 @@ use milena_connect_convert::{Role, Transforms, classes, find_class};
 use milena_http::Target;
 use serde_json::{Value as Json, json};
 
-use super::connectors::{config_of, problems};
+use super::connectors::{config_of, problems, with_warnings};
 use super::{Answer, bad_request, not_found, ok, parse};
 use crate::plugins::kind;
 use crate::validate::common_keys;
@@ -75,7 +75,9 @@ pub(super) async fn validate(worker: &Inner, class: &str, body: &[u8]) -> Answer
         let value = value(&config, &problem.key.clone(), None, vec![problem]);
         entries.push(json!({ "definition": null, "value": value }));
     }
-    ok(json!({ "name": included, "error_count": error_count, "groups": groups, "configs": entries }))
+    let answer =
+        json!({ "name": included, "error_count": error_count, "groups": groups, "configs": entries });
+    with_warnings(worker, &config, ok(answer)).await
 }
 
 /// The value of an unknown key may be a password, so it is left out.

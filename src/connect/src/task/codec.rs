@@ -57,9 +57,6 @@ impl<'t> Codec<'t> {
         let settings = |key: &str| {
             let prefix = format!("{key}.");
             let from = if config.get(key).is_some() { config } else { &task.worker.config.values };
-            if config.get(key).is_none() && !config.under(&prefix).0.is_empty() {
-                task.log(&format!("{prefix}* is ignored, because the connector does not set {key}"));
-            }
             (from.get(key).unwrap_or_default(), from.under(&prefix))
         };
         let [key, value, headers] = ["key.converter", "value.converter", "header.converter"].map(settings);

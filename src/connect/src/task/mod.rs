@@ -3,6 +3,7 @@
 mod codec;
 mod commits;
 mod dead_letters;
+mod ownership;
 mod sink;
 mod source;
 
@@ -93,6 +94,12 @@ impl Task {
         if self.connector.target == Target::Paused {
             self.log("paused");
             return self.set(Phase::Paused, None);
+        }
+        // all tasks of a connector have the same keys
+        if self.id.task == 0 {
+            for warning in validate::warnings(&self.worker, &self.connector.config).await {
+                self.warn(&warning);
+            }
         }
         let mut failures = 0;
         loop {

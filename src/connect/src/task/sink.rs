@@ -1,11 +1,12 @@
 //! A sink task: a member of the connector's consumer group that commits offsets after the sink has flushed.
 
+use std::collections::BTreeMap;
 use std::future::pending;
 use std::mem::take;
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_client::{Consumer, ConsumerConfig, ConsumerEvent, Record, RecordBatch};
+use milena_client::{Consumer, ConsumerConfig, ConsumerEvent, Offset, Record, RecordBatch, TopicPartition};
 use milena_connect_api::{Config, Context, Error, Opening, Origin, Result, Sink, SinkRecord};
 use milena_connect_convert::value_weight;
 use milena_runtime::select;
@@ -13,6 +14,7 @@ use milena_types::Instant;
 
 use super::codec::{Codec, Rejection};
 use super::dead_letters::DeadLetters;
+use super::ownership::OwnedPartition;
 use super::{Task, sink_group};
 use crate::failure::{Failure, unavailable};
 use crate::security::Role;
@@ -29,9 +31,12 @@ struct Running<'t> {
     sink: Box<dyn Sink>,
     codec: Codec<'t>,
     consumer: Consumer,
+    group: String,
     dead_letters: Option<DeadLetters>,
     /// When the first record came that is not committed.
     uncommitted_since: Option<Instant>,
+    /// The offset of the first such record in each partition.
+    first_uncommitted: BTreeMap<TopicPartition, Offset>,
 }
 
 pub(super) async fn run(task: &Task, config: &Config, open: fn(Context) -> Opening<dyn Sink>) -> Result<()> {
@@ -55,9 +60,10 @@ impl<'t> Running<'t> {
         let (codec, settings) = (Codec::new(task, config)?, task.client_settings(config, false));
         let dead_letters = DeadLetters::open(task, config, &settings).await?;
         let sink = open(task.context(config, Vec::new())).await?;
-        let group = Some(sink_group(&task.id.connector, config));
+        let group = sink_group(&task.id.connector, config);
         let client = task.worker.client_of(Role::Consumer, config, &settings.consumer_client).await?;
-        let consumer = Consumer::new(&client, ConsumerConfig { group, ..settings.consumer });
+        let consumer =
+            Consumer::new(&client, ConsumerConfig { group: Some(group.clone()), ..settings.consumer });
         let subscribed = match config.get("topics.regex").filter(|pattern| !pattern.is_empty()) {
             Some(pattern) => {
                 let regex = whole_match("topics.regex", pattern)?;
@@ -66,7 +72,16 @@ impl<'t> Running<'t> {
             None => consumer.subscribe(config.list("topics")),
         };
         subscribed.map_err(Failure::into_error)?;
-        Ok(Running { task, sink, codec, consumer, dead_letters, uncommitted_since: None })
+        Ok(Running {
+            task,
+            sink,
+            codec,
+            consumer,
+            group,
+            dead_letters,
+            uncommitted_since: None,
+            first_uncommitted: BTreeMap::new(),
+        })
     }
 
     /// Runs until the request to stop.
@@ -102,6 +117,14 @@ impl<'t> Running<'t> {
     }
 
     async fn put(&mut self, RecordBatch { partition: at, records: raws }: RecordBatch) -> Result<()> {
+        let Some(first) = raws.first() else { return Ok(()) };
+        let owned = OwnedPartition {
+            committer: self.consumer.committer(),
+            group: self.group.clone(),
+            partition: at.clone(),
+            first_uncommitted: *self.first_uncommitted.entry(at.clone()).or_insert(first.offset),
+        };
+
         self.task.uses(&at.topic);
         let topic: Arc<str> = at.topic.as_str().into();
         let (mut records, mut sources) = (Vec::with_capacity(raws.len()), Vec::with_capacity(raws.len()));
@@ -122,24 +145,29 @@ impl<'t> Running<'t> {
                 Err(rejection) => self.reject(&origin, raw, rejection).await?,
             }
             if bytes > PUT_BYTES_MAX {
-                self.hand_over(take(&mut records), take(&mut sources)).await?;
+                self.hand_over(take(&mut records), take(&mut sources), &owned).await?;
                 bytes = 0;
             }
         }
-        self.hand_over(records, sources).await
+        self.hand_over(records, sources, &owned).await
     }
 
     /// `sources` are the same records as they were read.
-    async fn hand_over(&mut self, records: Vec<SinkRecord>, sources: Vec<&Record>) -> Result<()> {
+    async fn hand_over(
+        &mut self,
+        records: Vec<SinkRecord>,
+        sources: Vec<&Record>,
+        owned: &OwnedPartition,
+    ) -> Result<()> {
         if records.is_empty() {
             return Ok(());
         }
-        match self.sink.put(&records).await {
+        match self.sink.put_owned(&records, owned).await {
             Err(Error::Data(_)) => {}
             result => return result,
         }
         for (record, raw) in records.iter().zip(sources) {
-            if let Err(error) = self.sink.put(std::slice::from_ref(record)).await {
+            if let Err(error) = self.sink.put_owned(std::slice::from_ref(record), owned).await {
                 let class = self.task.connector.config.get("connector.class").unwrap_or_default();
                 self.reject(&record.origin, raw, Rejection::new("TASK_PUT", class, error)).await?;
             }
@@ -164,6 +192,7 @@ impl<'t> Running<'t> {
             dead_letters.flush().await?;
         }
         self.consumer.commit().await.map_err(Failure::into_error)?;
+        self.first_uncommitted.clear();
         self.task.progressed();
         Ok(())
     }

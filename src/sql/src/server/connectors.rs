@@ -65,7 +65,12 @@ impl Server {
         if info["type"].is_null() {
             info["type"] = json!(kind_name(kind));
         }
-        Ok(json!({ "@type": "connector_info", "info": info }))
+
+        let mut warnings = Vec::new();
+        if let Some(Json::Array(messages)) = info.as_object_mut().and_then(|info| info.remove("warnings")) {
+            warnings.extend(messages.into_iter().map(|message| json!({ "message": message })));
+        }
+        Ok(json!({ "@type": "connector_info", "info": info, "warnings": warnings }))
     }
 
     pub(super) async fn drop_connector(&self, name: &Name, if_exists: bool) -> Result<Json> {

@@ -82,7 +82,10 @@ impl Server {
         for parsed in &statements {
             match self.execute(parsed, &mut session, caller).await {
                 Ok(entity) => entities.extend(entity.map(|mut entity| {
-                    (entity["statementText"], entity["warnings"]) = (json!(shown(parsed)), json!([]));
+                    entity["statementText"] = json!(shown(parsed));
+                    if entity["warnings"].is_null() {
+                        entity["warnings"] = json!([]);
+                    }
                     entity
                 })),
                 Err(error) => return Ok(statement_error(&error, &shown(parsed), entities)),

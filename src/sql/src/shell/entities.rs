@@ -131,7 +131,12 @@ pub fn events(entity: &Json) -> Vec<Event> {
             ];
             [head.concat(), table(&["id", "state", "trace"], tasks)].concat()
         }
-        "connector_info" => line(format!("Created connector {}", text(&entity["info"]["name"]))),
+        "connector_info" => {
+            let mut events = line(format!("Created connector {}", text(&entity["info"]["name"])));
+            events
+                .extend(items(&entity["warnings"]).map(|warning| Event::Warning(text(&warning["message"]))));
+            events
+        }
         "drop_connector" => line(format!("Dropped connector {}", text(&entity["connectorName"]))),
         "terminate_query" => line("Query terminated.".to_owned()),
         "assert_topic" | "assert_schema" => line("The assertion holds.".to_owned()),

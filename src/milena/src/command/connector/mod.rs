@@ -199,6 +199,7 @@ impl Api {
             self.call(Method::POST, "/connectors", Some(request)).await?
         };
         self.print(&answer, |_| show::done(if exists { "updated" } else { "created" }, &named.name));
+        show::warnings(&answer);
         Ok(())
     }
 
@@ -207,6 +208,7 @@ impl Api {
         let path = format!("/connector-plugins/{}/config/validate", encode(class.trim()));
         let answer = self.call(Method::PUT, &path, Some(json!(config))).await?;
         self.print(&answer, show::validation);
+        show::warnings(&answer);
         if answer["error_count"] == 0 { Ok(()) } else { Err("the configuration is invalid".to_owned()) }
     }
 

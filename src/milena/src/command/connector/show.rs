@@ -30,6 +30,13 @@ pub fn done(what: &str, name: &str) {
     output::line(format_args!("{what} {}", printable(name)));
 }
 
+/// Prints the keys without effect on standard error.
+pub fn warnings(answer: &Value) {
+    for warning in items(&answer["warnings"]) {
+        output::problem(format_args!("warning: {}", text(warning)));
+    }
+}
+
 pub fn list(all: &Value) {
     let row = |(name, one): (&String, &Value)| {
         let status = &one["status"];
