@@ -459,6 +459,16 @@ def fence_allows_going_back():
     stop("back")
 
 
+def refusals_in_a_large_batch():
+    database("sifted", "CREATE TABLE sifted (id int PRIMARY KEY, n int CHECK (n NOT IN (0, 49, 50, 299)))")
+    produce("sifted", [(n % 100, {"n": n}) for n in range(300)])
+    worker.put("sifted", confluent_sink("sifted", errors_tolerance="all", errors_deadletterqueue_topic_name="refused"))
+    until("the last record is refused", lambda: worker.check("sifted") and len(broker.read("refused")) >= 4)
+    expect("the refused records", [record["value"]["payload"]["n"] for record in broker.read("refused")], [0, 49, 50, 299])
+    expect("the rows", postgres.sql("SELECT n FROM sifted ORDER BY n", "sifted").split(), [str(n) for n in range(199, 299)])
+    stop("sifted")
+
+
 def assignment_casts():
     """Each column gets what Postgres assigns to it from the typed value that a JDBC driver sends."""
     double, single = {"type": "double"}, {"type": "float"}
@@ -556,7 +566,7 @@ CHECKS = [
 
 CHECKS += [
     frozen_before_writing, frozen_while_writing, frozen_before_committing, fence_allows_going_back, assignment_casts, recipe_keeps_nulls, binary_outbox,
-    sink_validation,
+    sink_validation, refusals_in_a_large_batch,
 ]  # fmt: skip
 
 with scratch() as stack:

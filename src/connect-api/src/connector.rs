@@ -43,7 +43,7 @@ pub trait Source: Send {
 /// The next task gets all records since the last flush again.
 pub trait Sink: Send {
     /// Takes records; it may buffer them. `Error::Data` means that it took none of them. The runtime then
-    /// passes them one by one to find those that `errors.tolerance` applies to.
+    /// passes them in parts, and at last one by one, to find those that `errors.tolerance` applies to.
     fn put<'a>(&'a mut self, records: &'a [SinkRecord]) -> BoxFuture<'a, Result<()>>;
 
     /// Like `put`, for a sink that keeps former owners of a partition from writing. The runtime calls this one, with

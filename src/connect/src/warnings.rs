@@ -6,17 +6,19 @@ use milena_connect_convert::{Effect, effect};
 
 use crate::validate::common_keys;
 
-/// The most keys of a connector that are named.
+/// The most keys of a connector that are checked. Each check may read a long list of aliases.
+const KEYS_MAX: usize = 1000;
+/// The most keys that are named.
 const WARNINGS_MAX: usize = 100;
 
-/// One sentence for each key of a valid connector that nothing reads. `config` has no defaults.
+/// One sentence for each key of a connector that nothing reads. `config` has no defaults.
 pub(crate) fn of_connector(
     plugin: &Plugin,
     validator: Option<&dyn Validator>,
     config: &Config,
 ) -> Vec<String> {
     let mut warnings = Vec::new();
-    for key in config.0.keys() {
+    for key in config.0.keys().take(KEYS_MAX) {
         let reason = match effect(config, key) {
             Some(Effect::Read) => continue,
             Some(Effect::Ignored(reason)) => reason,
@@ -25,11 +27,12 @@ pub(crate) fn of_connector(
             None if validator.is_some_and(|validator| validator.reads(key, config)) => continue,
             None => "this connector does not use it".to_owned(),
         };
-        if warnings.len() == WARNINGS_MAX {
-            warnings.push("further keys have no effect".to_owned());
-            break;
-        }
         warnings.push(warning(key, &reason));
+    }
+
+    if config.0.len() > KEYS_MAX || warnings.len() > WARNINGS_MAX {
+        warnings.truncate(WARNINGS_MAX);
+        warnings.push("further keys may have no effect; there are too many to name".to_owned());
     }
     warnings
 }

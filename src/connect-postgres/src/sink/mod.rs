@@ -31,7 +31,7 @@ use crate::frame::Failure;
 
 /// The most tables whose columns are remembered.
 const MAX_TABLES: usize = 10_000;
-/// The most that is sent for a batch. The runtime passes the records of a larger one singly.
+/// The most that is sent for a batch. The runtime passes the records of a larger one in parts.
 const MAX_BATCH_BYTES: usize = 128 << 20;
 
 pub fn plugins() -> [Plugin; 2] {

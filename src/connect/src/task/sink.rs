@@ -25,6 +25,8 @@ use crate::topic_pattern::Undecided;
 const IDLE: Duration = Duration::from_millis(50);
 /// A few bytes can decode to a large value, so the size of a fetch does not limit this.
 const PUT_BYTES_MAX: usize = 32 << 20;
+/// The size of the parts in which a refused batch is passed again.
+const PART_RECORDS: usize = 50;
 
 struct Running<'t> {
     task: &'t Task,
@@ -159,20 +161,32 @@ impl<'t> Running<'t> {
         sources: Vec<&Record>,
         owned: &OwnedPartition,
     ) -> Result<()> {
-        if records.is_empty() {
+        if records.is_empty() || self.offer(&records, owned).await? {
             return Ok(());
         }
-        match self.sink.put_owned(&records, owned).await {
-            Err(Error::Data(_)) => {}
-            result => return result,
-        }
-        for (record, raw) in records.iter().zip(sources) {
-            if let Err(error) = self.sink.put_owned(std::slice::from_ref(record), owned).await {
-                let class = self.task.connector.config.get("connector.class").unwrap_or_default();
-                self.reject(&record.origin, raw, Rejection::new("TASK_PUT", class, error)).await?;
+
+        // Each call may cost a transaction, so only the parts with a refused record are passed singly.
+        for (part, raws) in records.chunks(PART_RECORDS).zip(sources.chunks(PART_RECORDS)) {
+            if part.len() < records.len() && self.offer(part, owned).await? {
+                continue;
+            }
+            for (record, raw) in part.iter().zip(raws) {
+                if let Err(error) = self.sink.put_owned(std::slice::from_ref(record), owned).await {
+                    let class = self.task.connector.config.get("connector.class").unwrap_or_default();
+                    self.reject(&record.origin, raw, Rejection::new("TASK_PUT", class, error)).await?;
+                }
             }
         }
         Ok(())
+    }
+
+    /// Returns false if the sink has refused one of the records, and so taken none.
+    async fn offer(&mut self, records: &[SinkRecord], owned: &OwnedPartition) -> Result<bool> {
+        match self.sink.put_owned(records, owned).await {
+            Ok(()) => Ok(true),
+            Err(Error::Data(_)) => Ok(false),
+            Err(error) => Err(error),
+        }
     }
 
     async fn reject(&mut self, origin: &Origin, raw: &Record, rejection: Rejection) -> Result<()> {
