@@ -32,7 +32,7 @@ fn connector(url: &str, arguments: &[&str], keys: &[&str]) -> Result<String, Str
 #[test]
 fn a_key_without_effect_is_named_by_each_command_and_in_the_log() {
     let scratch = Scratch::new("connect-warnings");
-    let (mut node, url) = start(&scratch);
+    let (node, url) = start(&scratch);
     let file = format!("file={}", scratch.path().join("out").display());
     let idle = format!("{IDLE_KEY}=false");
     let keys = ["name=out", "connector.class=FileStreamSink", "topics=t", &file, &idle];
@@ -41,7 +41,6 @@ fn a_key_without_effect_is_named_by_each_command_and_in_the_log() {
     assert_eq!(connector(&url, &["validate"], &keys), told("the configuration is valid"));
     assert_eq!(connector(&url, &["create"], &keys), told("created out"));
     assert_eq!(connector(&url, &["create", "--replace"], &keys), told("updated out"));
-    node.wait_for(WARNING);
     wait_for("the log of the task has the warning", || {
         connector(&url, &["logs", "out"], &[]).ok().filter(|log| log.contains(WARNING))
     });
@@ -51,6 +50,10 @@ fn a_key_without_effect_is_named_by_each_command_and_in_the_log() {
     let answer = connector(&url, &["create", "--replace", "--json"], &cured).unwrap();
     let answer: Value = serde_json::from_str(&answer).unwrap();
     assert_eq!((&answer["name"], answer.get("warnings")), (&json!("out"), None));
+
+    node.terminate();
+    let (_, log) = node.ended();
+    assert!(log.contains(WARNING), "{log}");
 }
 
 #[test]
