@@ -30,7 +30,7 @@ public class Golden {
     static final String[] PACKAGES = {
         "org.apache.kafka.connect.json.", "org.apache.kafka.connect.converters.", "org.apache.kafka.connect.storage.",
         "org.apache.kafka.connect.transforms.", "org.apache.kafka.connect.transforms.predicates.",
-        "io.debezium.transforms.", "io.debezium.transforms.outbox.",
+        "io.debezium.transforms.", "io.debezium.transforms.outbox.", "io.debezium.converters.",
         "io.confluent.connect.avro.", "io.confluent.connect.protobuf.", "io.confluent.connect.json.",
     };
     static final JsonConverter ENVELOPES = new JsonConverter();

@@ -174,7 +174,7 @@ fn a_recursive_protobuf_type_is_read_as_deep_as_each_record_goes() {
         );
 
         let start = mock.add("entries", Format::Protobuf, entries, &[]);
-        assert_eq!(read(&start, b"\0\n\x03\n\x01a").await, json!({ "all": [["a", []]] }));
+        assert_eq!(read(&start, b"\0\n\x03\n\x01a").await, json!({ "all": { "a": [] } }));
     });
 }
 
