@@ -50,6 +50,8 @@ pub struct Connection {
     pub output: BytesMut,
     /// The major version of the server.
     pub version: u32,
+    /// Whether notices and warnings count as messages.
+    pub returns_notices: bool,
 }
 
 /// The error of postgres-protocol for text that a message cannot hold.
@@ -110,8 +112,16 @@ impl Connection {
         let socket = runtime.timeout(LOGIN_TIMEOUT, connect(runtime, login, &address, asks_tls)).await;
         let socket = socket.map_err(|_| unreachable(&address, "the connection timed out"))??;
         let (runtime, input, output) = (runtime.clone(), BytesMut::new(), BytesMut::new());
-        let mut connection =
-            Connection { runtime, socket, address, timeout: LOGIN_TIMEOUT, input, output, version: 0 };
+        let mut connection = Connection {
+            runtime,
+            socket,
+            address,
+            timeout: LOGIN_TIMEOUT,
+            input,
+            output,
+            version: 0,
+            returns_notices: false,
+        };
         connection.log_in(login).await?;
         connection.query(FORMATS).await?;
         connection.timeout = login.timeout;
@@ -211,11 +221,12 @@ impl Connection {
         }
     }
 
-    /// The next message that is already read, without notices and reports of settings.
+    /// The next message that is already read, without reports of settings and, as a rule, notices.
     pub fn buffered(&mut self) -> Result<Option<Frame>> {
         while let Some(frame) = frame::cut(&mut self.input)? {
             match frame.tag {
                 b'E' => return Err(Failure::from_response(&frame.body)),
+                b'N' if self.returns_notices => return Ok(Some(frame)),
                 b'N' | b'A' => {}
                 b'S' => {
                     let mut fields = Fields(&frame.body);

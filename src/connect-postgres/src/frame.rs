@@ -26,11 +26,7 @@ impl Failure {
 
     /// From the body of an ErrorResponse. Its detail is left out, since it may hold whole rows.
     pub fn from_response(body: &[u8]) -> Failure {
-        let field = |tag: u8| {
-            let text = body.split(|&byte| byte == 0).find_map(|field| field.strip_prefix(&[tag]));
-            String::from_utf8_lossy(text.unwrap_or_default()).into_owned()
-        };
-        Failure::Refused { code: field(b'C'), message: field(b'M') }
+        Failure::Refused { code: response_field(body, b'C'), message: response_field(body, b'M') }
     }
 
     /// Whether the SQLSTATE starts with one of `prefixes`.
@@ -53,6 +49,12 @@ impl From<Failure> for Error {
             }
         }
     }
+}
+
+/// A field in the body of an ErrorResponse or a NoticeResponse; empty if it is missing.
+pub fn response_field(body: &[u8], tag: u8) -> String {
+    let text = body.split(|&byte| byte == 0).find_map(|field| field.strip_prefix(&[tag]));
+    String::from_utf8_lossy(text.unwrap_or_default()).into_owned()
 }
 
 /// A message of the server.

@@ -22,7 +22,9 @@ pub fn plugins() -> Vec<Plugin> {
 
 /// The further checks of [`plugins`].
 pub fn validators() -> Vec<Arc<dyn Validator>> {
-    sink::validators()
+    let mut validators = sink::validators();
+    validators.push(Arc::new(source::SourceValidator));
+    validators
 }
 
 /// The problems of `keys` that must be empty or have the given value.

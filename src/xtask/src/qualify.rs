@@ -107,6 +107,11 @@ const SECTIONS: &[Section] = &[
         command: &["tests/connect/faults.py"],
     },
     Section {
+        name: "postgres-losses",
+        shows: "the Postgres source skips nothing after a restore, a failover or a change of its publication",
+        command: &["tests/connect/postgres_losses.py"],
+    },
+    Section {
         name: "postgres-configurations",
         shows: "seven public connector configurations in the folder $DEBEZIUM_EXAMPLES run as they are, apart from addresses",
         command: &["tests/connect/configurations.py"],

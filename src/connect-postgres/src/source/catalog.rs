@@ -1,13 +1,14 @@
 //! Reads the definitions of tables from the catalog of Postgres.
 
 use super::pgoutput::{Relation, RelationColumn};
+use super::publication::Readable;
 use super::settings::Settings;
 use super::table::{Column, Definition};
 use super::types::{Modes, TypeInfo, Types};
 use crate::connection::Connection;
 use crate::frame::{Failure, Result};
 
-fn number<T: std::str::FromStr>(text: &str) -> Result<T> {
+pub fn number<T: std::str::FromStr>(text: &str) -> Result<T> {
     text.parse().map_err(|_| Failure::malformed())
 }
 
@@ -37,9 +38,11 @@ struct Current {
 }
 
 async fn columns(connection: &mut Connection, oid: u32) -> Result<Vec<Current>> {
+    // The expression of a generated column is stored like a default.
+    let is_default = if connection.version >= 12 { "attgenerated = ''" } else { "true" };
     let sql = format!(
         "SELECT attname, atttypid, atttypmod, attnotnull, pg_get_expr(adbin, adrelid) FROM pg_attribute \
-         LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum \
+         LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum AND {is_default} \
          WHERE attrelid = {oid} AND attnum > 0 AND NOT attisdropped ORDER BY attnum"
     );
     let current = |[name, type_oid, modifier, required, default]: [String; 5]| {
@@ -56,11 +59,12 @@ async fn columns(connection: &mut Connection, oid: u32) -> Result<Vec<Current>> 
 
 /// The columns of the primary key, or else of the first unique index.
 async fn key(connection: &mut Connection, oid: u32) -> Result<Vec<String>> {
+    let key_length = if connection.version >= 11 { "indnkeyatts" } else { "indnatts" };
     let sql = format!(
-        "SELECT attname FROM (SELECT indkey, indnkeyatts FROM pg_index JOIN pg_class c ON c.oid = indexrelid \
+        "SELECT attname FROM (SELECT indkey, {key_length} FROM pg_index JOIN pg_class c ON c.oid = indexrelid \
            WHERE indrelid = {oid} AND indisunique AND indexprs IS NULL ORDER BY NOT indisprimary, relname LIMIT 1) i, \
          unnest(indkey) WITH ORDINALITY k(number, place), pg_attribute \
-         WHERE attrelid = {oid} AND attnum = number AND place <= indnkeyatts ORDER BY place"
+         WHERE attrelid = {oid} AND attnum = number AND place <= {key_length} ORDER BY place"
     );
     Ok(connection.query(&sql).await?.concat())
 }
@@ -85,16 +89,23 @@ async fn types(connection: &mut Connection, columns: &[RelationColumn]) -> Resul
     Ok(types)
 }
 
-/// The definition of a table with the columns of `relation`, or with its present ones if `relation` has none.
+/// The columns that the table has now, as far as they may be read.
+pub async fn readable_columns(
+    connection: &mut Connection,
+    oid: u32,
+    readable: &Readable<'_>,
+) -> Result<Vec<RelationColumn>> {
+    let present = columns(connection, oid).await?.into_iter().map(|current| current.column);
+    Ok(present.filter(|column| readable.has_column(&column.name)).collect())
+}
+
+/// The definition of a table with the columns of `relation`.
 pub async fn definition(
     connection: &mut Connection,
-    mut relation: Relation,
+    relation: Relation,
     modes: &Modes,
 ) -> Result<Definition> {
     let current = columns(connection, relation.oid).await?;
-    if relation.columns.is_empty() {
-        relation.columns = current.iter().map(|current| current.column.clone()).collect();
-    }
     let types = types(connection, &relation.columns).await?;
     let key = key_positions(&relation, &key(connection, relation.oid).await?);
     let column = |(index, column): (usize, RelationColumn)| {

@@ -7,7 +7,7 @@ use milena_connect_api::{Data, Error, Header, Record, Result, Value};
 
 use super::events::{Event, Events, Place};
 use super::pgoutput::{Cell, Lsn, Message, Operation, Tuple};
-use super::position::{Change, Phase, Position};
+use super::position::{Anchor, Change, Phase, Position};
 use super::settings::Settings;
 use super::table::{Image, Table};
 
@@ -38,9 +38,10 @@ impl Changes {
         let place = Place { last_commit, micros: position.micros, ..Place::default() };
         let output =
             Output { settings, events, place, records: Vec::new(), counts: BTreeMap::new(), total: 0 };
+        let anchor = position.anchor.or(Some(Anchor { lsn: position.commit, micros: None }));
         Changes {
             tables: BTreeMap::new(),
-            position: Position { phase: Phase::Streaming, ..position },
+            position: Position { phase: Phase::Streaming, anchor, ..position },
             current: None,
             output,
         }
@@ -51,18 +52,21 @@ impl Changes {
         self.tables.insert(oid, table);
     }
 
-    /// The table and the new row, if the message changes a key and lacks large values.
-    pub fn incomplete_create<'a>(&self, message: &Message<'a>) -> Option<(&Table, Tuple<'a>)> {
-        let Message::Row { oid, old: Some(old), new: Some(new), .. } = message else { return None };
+    /// The oid, the table and the new row, if the message becomes a create that lacks large values. That is an update
+    /// of the key, or an update that brings a row into the row filter, which Postgres sends as an insert.
+    pub fn incomplete_create<'a>(&self, message: &Message<'a>) -> Option<(u32, &Table, Tuple<'a>)> {
+        let Message::Row { oid, operation, old, new: Some(new) } = message else { return None };
         let table = self.tables.get(oid)?.as_ref().filter(|_| new.cells.contains(&Cell::Unchanged))?;
-        let new = with_unchanged(new.clone(), Some(old));
-        table.has_new_key(old, &new).then_some((table, new))
+        let new = with_unchanged(new.clone(), old.as_ref());
+        let has_new_key = old.as_ref().is_some_and(|old| table.has_new_key(old, &new));
+        (has_new_key || *operation == Operation::Insert).then_some((*oid, table, new))
     }
 
     pub fn apply(&mut self, lsn: Lsn, message: Message) -> Result<()> {
         let (has_transactions, output) = (self.output.settings.has_transactions, &mut self.output);
         match message {
-            Message::Begin { micros, xid } => {
+            Message::Begin { commit, micros, xid } => {
+                self.position.anchor = Some(Anchor { lsn: commit, micros: Some(micros) });
                 output.place = Place { lsn, xid: Some(xid), micros, origin: None, ..output.place };
                 (output.counts, output.total) = (BTreeMap::new(), 0);
                 let begin = Change { xid, lsn, number: 0, kind: "BEGIN" };

@@ -111,6 +111,20 @@ const RENAMED: &[(&str, &str)] = &[
     ("truncate.handling.mode", "skipped.operations"),
 ];
 
+/// Whether the source reads `key`, which is not among `KEYS`.
+pub fn is_also_read(key: &str, config: &Config) -> bool {
+    const OVERRIDES: &str = "snapshot.select.statement.overrides";
+    if let Some(name) = key.strip_prefix("database.").or(key.strip_prefix("driver.")) {
+        return crate::tls::PARAMETERS.contains(&name);
+    }
+    if let Some(table) = key.strip_prefix(OVERRIDES).and_then(|rest| rest.strip_prefix('.')) {
+        return config.list(OVERRIDES).contains(&table);
+    }
+    key.starts_with("column.mask.with.")
+        || key.starts_with("column.truncate.to.")
+        || UNSUPPORTED.iter().any(|(name, _)| *name == key)
+}
+
 pub fn refusals(config: &Config) -> Vec<Problem> {
     let mut problems = crate::unsupported(config, UNSUPPORTED);
     for (old, new) in RENAMED.iter().filter(|(old, _)| config.get(old).is_some()) {

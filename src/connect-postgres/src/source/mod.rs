@@ -3,12 +3,15 @@
 mod catalog;
 mod changes;
 mod events;
+mod history;
 mod keys;
 mod names;
 mod partitions;
 mod pgoutput;
 mod position;
+mod publication;
 mod reselect;
+mod session;
 mod settings;
 mod slot;
 mod snapshot;
@@ -18,6 +21,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 mod types;
+mod validate;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,13 +33,16 @@ use milena_runtime::Runtime;
 use serde_json::{Value as Json, json};
 
 use self::events::{Events, Place};
+use self::history::{Loss, Server};
 use self::pgoutput::parse_lsn;
-use self::position::{Phase, Position, Stored};
+use self::position::{LogId, Phase, Position, Stored};
 use self::settings::Settings;
 use self::snapshot::Snapshot;
-use self::stream::Stream;
+use self::stream::{Stop, Stream};
+pub use self::validate::SourceValidator;
 use crate::connection::Connection;
 
+const CLASS: &str = "io.debezium.connector.postgresql.PostgresConnector";
 /// A batch ends when this much was read for it.
 const BATCH_BYTES: usize = 1 << 20;
 const POLL_TIME: Duration = Duration::from_secs(1);
@@ -47,7 +54,7 @@ pub fn plugin() -> Plugin {
     Plugin {
         check: |config| Settings::read(config).err().unwrap_or_default(),
         exactly_once: true,
-        ..Plugin::new("io.debezium.connector.postgresql.PostgresConnector", keys::KEYS.to_vec(), open)
+        ..Plugin::new(CLASS, keys::KEYS.to_vec(), open)
     }
 }
 
@@ -61,16 +68,11 @@ fn run_id(runtime: &Runtime) -> String {
     format!("{}-{}-4{}-8{}-{}", &hex[..8], &hex[8..12], &hex[13..16], &hex[17..20], &hex[20..])
 }
 
-async fn replication(runtime: &Runtime, settings: &Settings) -> Result<Connection> {
-    let mut login = settings.login.clone();
-    login.parameters.push(("replication", "database".to_owned()));
-    Ok(Connection::open(runtime, &login).await?)
-}
-
 enum Stage {
     Snapshot(Box<Snapshot>, Box<Events>),
     /// The stream starts at the next poll, so that the end of the snapshot is stored even if it cannot.
-    BeforeStream,
+    /// It takes the replication connection if one is left.
+    BeforeStream(Option<Box<Connection>>),
     Stream(Box<Stream>),
 }
 
@@ -83,6 +85,8 @@ struct Task {
     connection: Connection,
     /// Where the stream starts.
     position: Position,
+    /// `None` if the task reads no changes.
+    log: Option<LogId>,
     stage: Stage,
 }
 
@@ -96,33 +100,59 @@ impl Task {
             )
         };
         let stored = context.offset(&partition).filter(|offset| !offset.is_null());
-        let stored = stored.map(|offset| Stored::from_offset(offset).ok_or_else(unusable)).transpose()?;
+        let stored = stored
+            .map(|offset| Stored::from_offset(offset, &settings.slot.publication).ok_or_else(unusable))
+            .transpose()?;
         let runtime = context.runtime;
-        let mut connection = Connection::open(&runtime, &settings.login).await?;
+        let mut connection = session::for_queries(&runtime, &settings).await?;
         if let Some(sql) = &settings.initial_statements {
             connection.query(sql).await?;
         }
-        let [places, level] =
-            connection.row("SELECT scale(0::money::numeric), current_setting('wal_level')").await?;
+        let [places] = connection.row("SELECT scale(0::money::numeric)").await?;
         settings.modes.server_money_places = places.parse().unwrap_or(2);
-        if settings.snapshot.then_streams && level != "logical" {
-            return Err(Error::Fatal(format!(
-                "Postgres has wal_level={level}, but reading changes needs wal_level=logical"
-            )));
-        }
         let (settings, run, position) = (Arc::new(settings), run_id(&runtime), Position::default());
-        let mut task =
-            Task { runtime, settings, run, partition, connection, position, stage: Stage::BeforeStream };
-        task.prepare(stored).await?;
+        let mut task = Task {
+            runtime,
+            settings,
+            run,
+            partition,
+            connection,
+            position,
+            log: None,
+            stage: Stage::BeforeStream(None),
+        };
+        task.prepare(stored, None).await?;
         Ok(task)
     }
 
     /// Creates what is missing on the server, and begins the snapshot if one is needed.
-    async fn prepare(&mut self, stored: Option<Stored>) -> Result<()> {
+    /// `loss` is what has stopped the task's last stream.
+    async fn prepare(&mut self, stored: Option<Stored>, mut loss: Option<Loss>) -> Result<()> {
         let (runtime, settings, connection) = (&self.runtime, &self.settings, &mut self.connection);
         let streams = settings.snapshot.then_streams;
-        let slot = if streams { slot::find(connection, settings).await? } else { None };
-        let start = start::decide(settings, stored, slot)?;
+
+        let mut slot = None;
+        let mut replication = None;
+        if streams {
+            slot = slot::find(connection, settings).await?;
+            let replication = replication.insert(session::for_replication(runtime, settings).await?);
+            let server = Server::identify(replication).await?;
+            self.log = Some(server.log_id());
+            if let Some(stored) = &stored {
+                loss = loss.or(server.check(stored)?);
+            }
+            // Postgres lets a client confirm a position of another log. The slot then skips all changes up to there.
+            if let Some(slot) = slot.as_mut().filter(|slot| slot.confirmed > server.end && !server.is_standby)
+            {
+                slot.restart = None;
+            }
+        }
+
+        let start = start::decide(settings, stored, slot, loss)?;
+        if let Some(loss) = loss {
+            tracing::warn!("{}", loss.reason());
+        }
+
         if streams {
             slot::set_identities(connection, settings).await?;
             slot::publish(connection, settings).await?;
@@ -132,16 +162,15 @@ impl Task {
             slot::remove(connection, settings).await?;
         }
         let slot = slot.filter(|_| !start.drops_slot);
-        // the exporting connection must live until the snapshot is imported
-        let (mut exporter, mut exported, micros) = (None, None, now_micros(runtime));
-        let commit = match (start.position, slot) {
+        let mut exported = None;
+        let micros = now_micros(runtime);
+        let commit = match (start.position, &mut replication) {
             (Some(position), _) => position.commit,
-            (None, _) if !streams => {
+            (None, None) => {
                 let sql = "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END";
                 parse_lsn(&connection.row::<1>(sql).await?[0]).unwrap_or(0)
             }
-            (None, slot) => {
-                let exporter = exporter.insert(replication(runtime, settings).await?);
+            (None, Some(exporter)) => {
                 let (lsn, name) = match slot {
                     Some(_) => slot::create_temporary(exporter, runtime.entropy.next_u64()).await?,
                     None => slot::create(exporter, settings).await?,
@@ -162,26 +191,36 @@ impl Task {
                 settings.slot.name
             );
         }
-        self.position =
-            start.position.unwrap_or(Position { commit, change: None, phase: Phase::AfterSnapshot, micros });
+
+        self.position = start.position.unwrap_or(Position {
+            commit,
+            phase: Phase::AfterSnapshot,
+            micros,
+            ..Position::default()
+        });
         if start.takes_snapshot {
             tracing::info!("Taking a snapshot of the database {}", settings.login.database);
             let place = Place { lsn: commit, micros, ..Place::default() };
+            // The exporting connection lives until the snapshot is imported.
             let snapshot = Snapshot::begin(connection, settings, exported.as_deref(), place).await?;
-            self.position = Position { commit, change: None, phase: Phase::InSnapshot, micros };
+            self.position = Position { change: None, phase: Phase::InSnapshot, micros, ..self.position };
             self.stage = Stage::Snapshot(Box::new(snapshot), Box::new(Events::new(settings, &self.run)));
+        } else {
+            // A connection that has created a slot holds a snapshot, and perhaps a temporary slot.
+            self.stage = Stage::BeforeStream(replication.filter(|_| exported.is_none()).map(Box::new));
         }
         Ok(())
     }
 
-    /// Until the stream holds the slot, as during a long snapshot, another client can advance it.
-    async fn check_slot(&mut self) -> Result<()> {
-        let (slot, settings) = (slot::find(&mut self.connection, &self.settings).await?, &self.settings.slot);
-        if settings.checks_offset && slot.is_some_and(|slot| slot.confirmed > self.position.commit) {
-            let name = &settings.name;
-            return Err(Error::Retriable(format!("Another client has advanced the replication slot {name}")));
-        }
-        Ok(())
+    fn stored(&self, position: Position) -> Stored {
+        Stored { position, bounds_slot: true, log: self.log }
+    }
+
+    /// Fails, or begins a new snapshot if the snapshot mode allows that.
+    async fn recover(&mut self, loss: Loss) -> Result<()> {
+        self.stage = Stage::BeforeStream(None);
+        let stored = self.stored(self.position);
+        self.prepare(Some(stored), Some(loss)).await
     }
 
     async fn next(&mut self) -> Result<Batch> {
@@ -194,30 +233,39 @@ impl Task {
                         "The snapshot of the database {} is complete",
                         self.settings.login.database
                     );
-                    (self.position.phase, self.stage) = (Phase::AfterSnapshot, Stage::BeforeStream);
+                    (self.position.phase, self.stage) = (Phase::AfterSnapshot, Stage::BeforeStream(None));
                 }
                 (records, Some(self.position))
             }
-            Stage::BeforeStream if self.settings.snapshot.then_streams => {
-                let (connection, events) = (
-                    replication(&self.runtime, &self.settings).await?,
-                    Events::new(&self.settings, &self.run),
-                );
+            Stage::BeforeStream(left) if self.settings.snapshot.then_streams => {
+                let replication = match left.take() {
+                    Some(replication) => *replication,
+                    None => session::for_replication(&self.runtime, &self.settings).await?,
+                };
+                let events = Events::new(&self.settings, &self.run);
+                let catalog = &mut self.connection;
                 let stream =
-                    Stream::start(&self.runtime, connection, &self.settings, events, self.position).await?;
-                self.check_slot().await?;
+                    Stream::start(&self.runtime, replication, catalog, &self.settings, events, self.position)
+                        .await?;
                 self.stage = Stage::Stream(Box::new(stream));
                 (Vec::new(), None)
             }
-            Stage::BeforeStream => {
+            Stage::BeforeStream(_) => {
                 self.runtime.sleep(POLL_TIME).await;
                 (Vec::new(), None)
             }
-            Stage::Stream(stream) => stream.read(&mut self.connection).await?,
+            Stage::Stream(stream) => match stream.read(&mut self.connection).await {
+                Ok(read) => read,
+                Err(Stop::Error(error)) => return Err(error),
+                Err(Stop::Loss(loss)) => {
+                    self.recover(loss).await?;
+                    (Vec::new(), None)
+                }
+            },
         };
         let offset = |position: Position| SourceOffset {
             partition: self.partition.clone(),
-            offset: position.to_offset(),
+            offset: self.stored(position).to_offset(&self.settings.slot.publication),
         };
         Ok(Batch { records, offsets: position.map(offset).into_iter().collect() })
     }

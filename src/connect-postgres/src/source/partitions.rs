@@ -38,10 +38,15 @@ pub async fn check(connection: &mut Connection, settings: &Settings) -> Result<(
     judge(settings, &lineage, &published)
 }
 
-/// Like `check`, when the server sends a table that is not captured. It may be the first partition of one that is.
+/// Like `check`, when the server sends a table that is not captured. It may be the first partition of one that is,
+/// or the root under whose name the changes of captured partitions now come.
 pub async fn check_uncaptured(connection: &mut Connection, settings: &Settings, oid: u32) -> Result<()> {
     let ancestors = lineage(connection, Some(oid)).await?;
-    if ancestors.iter().any(|(_, (schema, name))| settings.selection.has_table(schema, name)) {
+    let sql = format!("SELECT FROM pg_class WHERE oid = {oid} AND relkind = 'p'");
+    let is_partitioned = !connection.query(&sql).await?.is_empty();
+    if is_partitioned
+        || ancestors.iter().any(|(_, (schema, name))| settings.selection.has_table(schema, name))
+    {
         check(connection, settings).await?;
     }
     Ok(())

@@ -55,8 +55,9 @@ pub struct RelationColumn {
 
 #[derive(Clone, PartialEq, Debug)]
 pub enum Message<'a> {
-    /// `micros` is the time of the commit since 1970.
+    /// `commit` is where the record of the commit starts, and `micros` its time since 1970.
     Begin {
+        commit: Lsn,
         micros: i64,
         xid: u32,
     },
@@ -109,10 +110,11 @@ pub fn parse(body: &[u8]) -> Result<(Lsn, Message<'_>)> {
 
 fn message<'a>(fields: &mut Fields<'a>) -> Result<Message<'a>> {
     Ok(match fields.u8()? {
-        b'B' => {
-            fields.i64()?;
-            Message::Begin { micros: fields.i64()?.saturating_add(POSTGRES_EPOCH), xid: fields.u32()? }
-        }
+        b'B' => Message::Begin {
+            commit: fields.i64()?,
+            micros: fields.i64()?.saturating_add(POSTGRES_EPOCH),
+            xid: fields.u32()?,
+        },
         b'C' => {
             fields.bytes(9)?;
             Message::Commit { end: fields.i64()? }

@@ -19,17 +19,70 @@ pub struct Change {
 /// Some releases of Debezium advance the slot of a quiet table without storing an offset.
 const BOUNDS_SLOT: &str = "bounds_slot";
 
-/// The offset with which a task starts.
+/// The last transaction that the server has sent, by which `Replay` recognises the log.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub struct Anchor {
+    /// Where the record of its commit starts.
+    pub lsn: Lsn,
+    /// The time of its commit. `None` if the server has sent no transaction since `lsn`, where the stream began.
+    pub micros: Option<i64>,
+}
+
+/// Names the log to which a position belongs.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub struct LogId {
+    /// The system identifier, which a cluster shares with its standbys and copies.
+    pub system: u64,
+    pub timeline: Option<u32>,
+}
+
+/// An offset: a position, and what is known about its origin.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Stored {
     pub position: Position,
     pub bounds_slot: bool,
+    pub log: Option<LogId>,
 }
 
 impl Stored {
     /// `None` if the offset has no position in the log.
-    pub fn from_offset(offset: &Json) -> Option<Stored> {
-        Some(Stored { position: Position::from_offset(offset)?, bounds_slot: offset[BOUNDS_SLOT] == true })
+    pub fn from_offset(offset: &Json, publication: &str) -> Option<Stored> {
+        let mut position = Position::from_offset(offset)?;
+
+        // The anchor says which transactions the server sends before the offset. That no longer holds with another
+        // publication, or after a user has moved the offset.
+        if offset["anchor_for_lsn"] == position.commit && offset["anchor_for_publication"] == publication {
+            let micros = offset["anchor_usec"].as_i64();
+            position.anchor = offset["anchor_lsn"].as_i64().map(|lsn| Anchor { lsn, micros });
+        }
+
+        let system = offset["system_id"].as_str().and_then(|digits| digits.parse().ok());
+        let timeline = offset["timeline"].as_u64().and_then(|timeline| timeline.try_into().ok());
+        let log = system.map(|system| LogId { system, timeline });
+        Some(Stored { position, bounds_slot: offset[BOUNDS_SLOT] == true, log })
+    }
+
+    pub fn to_offset(self, publication: &str) -> Json {
+        let mut offset = self.position.to_offset();
+        offset[BOUNDS_SLOT] = self.bounds_slot.into();
+
+        if let Some(anchor) = self.position.anchor {
+            offset["anchor_lsn"] = anchor.lsn.into();
+            if let Some(micros) = anchor.micros {
+                offset["anchor_usec"] = micros.into();
+            }
+            offset["anchor_for_lsn"] = self.position.commit.into();
+            offset["anchor_for_publication"] = publication.into();
+        }
+
+        if let Some(log) = self.log {
+            // As text, since many tools round numbers of this size.
+            offset["system_id"] = log.system.to_string().into();
+            if let Some(timeline) = log.timeline {
+                offset["timeline"] = timeline.into();
+            }
+        }
+        offset
     }
 }
 
@@ -49,10 +102,11 @@ pub struct Position {
     pub phase: Phase,
     /// The time of the last transaction or of the snapshot, since 1970.
     pub micros: i64,
+    pub anchor: Option<Anchor>,
 }
 
 impl Position {
-    /// `None` if the offset has no position in the log.
+    /// From Debezium's fields. `None` if the offset has no position in the log.
     pub fn from_offset(offset: &Json) -> Option<Position> {
         let number = |name: &str| offset[name].as_i64();
         let commit = number("lsn_commit").or(number("lsn_proc")).or(number("lsn"))?;
@@ -79,12 +133,19 @@ impl Position {
                 kind,
             })
         };
-        Some(Position { commit, change: change(), phase, micros: number("ts_usec").unwrap_or(0) })
+        Some(Position {
+            commit,
+            change: change(),
+            phase,
+            micros: number("ts_usec").unwrap_or(0),
+            anchor: None,
+        })
     }
 
-    pub fn to_offset(self) -> Json {
+    /// Debezium's fields.
+    fn to_offset(self) -> Json {
         let Position { commit, micros, .. } = self;
-        let mut offset = match (self.phase, self.change) {
+        match (self.phase, self.change) {
             (Phase::Streaming, Some(Change { xid, lsn, number, kind })) => json!({
                 "lsn": lsn, "lsn_proc": lsn, "lsn_commit": commit, "lsn_events_processed": number,
                 "messageType": kind, "txId": xid, "ts_usec": micros,
@@ -99,9 +160,7 @@ impl Position {
                     "snapshot": "INITIAL", "snapshot_completed": is_over, "last_snapshot_record": is_over,
                 })
             }
-        };
-        offset[BOUNDS_SLOT] = true.into();
-        offset
+        }
     }
 
     /// Whether `change` is delivered. The server sends a transaction again from its begin.

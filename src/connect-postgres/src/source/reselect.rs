@@ -1,5 +1,5 @@
-//! Reads the large values of a row whose key has changed. The server does not send them, but the change becomes
-//! a delete and a create, after which no consumer has them any more.
+//! Reads the large values of a row that an update has given a new key, or has brought into the publication's row
+//! filter. The server does not send them, but the change becomes a create, for which no consumer has them.
 
 use std::time::Duration;
 
@@ -8,6 +8,7 @@ use milena_runtime::Runtime;
 use postgres_protocol::escape::{escape_identifier, escape_literal};
 
 use super::pgoutput::{Cell, Tuple};
+use super::publication::Readable;
 use super::table::Table;
 use crate::connection::Connection;
 use crate::frame::Failure;
@@ -17,21 +18,25 @@ use crate::qualified;
 const VISIBILITY_PAUSE: Duration = Duration::from_millis(100);
 const VISIBILITY_ATTEMPTS: u32 = 100;
 
-/// The present text of each column that `new` lacks, by position. Empty if the row has been deleted or has changed
-/// its key again, which later events say.
+/// The present text of each column that `new` lacks, by position. Empty if the row has been deleted, has changed
+/// its key again or has left the row filter, which later events say.
 pub async fn missing_values(
     runtime: &Runtime,
     connection: &mut Connection,
     table: &Table,
+    readable: &Readable<'_>,
     xid: u32,
     new: &Tuple<'_>,
 ) -> Result<Vec<(usize, String)>> {
     let definition = &table.definition;
     let name = |column: usize| escape_identifier(&definition.columns[column].name);
-    let is_missing =
-        |column: &usize| new.cells.get(*column) == Some(&Cell::Unchanged) && table.reads(*column);
+    let is_missing = |&column: &usize| {
+        new.cells.get(column) == Some(&Cell::Unchanged)
+            && table.reads(column)
+            && readable.has_column(&definition.columns[column].name)
+    };
     let missing: Vec<usize> = (0..definition.columns.len()).filter(is_missing).collect();
-    if missing.is_empty() {
+    if missing.is_empty() || table.key_columns().next().is_none() {
         return Ok(Vec::new());
     }
     let equals = |column: usize| match new.cells.get(column) {
@@ -53,8 +58,9 @@ pub async fn missing_values(
     let source = qualified(&definition.schema, &definition.name);
     // without row_security, a policy that would hide the row is an error
     let sql = format!(
-        "SET LOCAL row_security = off; SELECT {} FROM {source} WHERE {} LIMIT 2",
+        "SET LOCAL row_security = off; SELECT {} FROM {} AND {} LIMIT 2",
         list.join(", "),
+        readable.rows_of(&source),
         conditions.join(" AND ")
     );
     let rows = match connection.query(&sql).await {
@@ -65,7 +71,7 @@ pub async fn missing_values(
                 _ => "",
             };
             tracing::warn!(
-                "The key of a row of {source} has changed, and its large values cannot be read (SQLSTATE {code}); \
+                "An update has created a row of {source}, and its large values cannot be read (SQLSTATE {code}); \
                  they are marked as unavailable"
             );
             Vec::new()

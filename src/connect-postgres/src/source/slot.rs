@@ -15,7 +15,7 @@ use crate::qualified;
 /// An existing slot.
 #[derive(Clone, Copy, Debug)]
 pub struct SlotState {
-    /// The oldest log that it keeps; `None` if the server has invalidated the slot.
+    /// The oldest log that it keeps; `None` if the slot can no longer be read.
     pub restart: Option<Lsn>,
     pub confirmed: Lsn,
     pub is_active: bool,
@@ -23,13 +23,16 @@ pub struct SlotState {
 
 pub async fn find(connection: &mut Connection, settings: &Settings) -> Result<Option<SlotState>> {
     let name = &settings.slot.name;
-    // before Postgres 13 there is no wal_status
+    // Older servers lack some columns: wal_status came in 13, conflicting in 16, the others in 17.
     let sql = format!(
-        "SELECT plugin, database = current_database(), restart_lsn, confirmed_flush_lsn, active, to_json(s) ->> 'wal_status' \
-         FROM pg_replication_slots s WHERE slot_name = {}",
+        "SELECT plugin, database = current_database(), restart_lsn, confirmed_flush_lsn, active, \
+           j ->> 'wal_status' = 'lost' OR j ->> 'conflicting' = 'true' OR j ->> 'invalidation_reason' IS NOT NULL, \
+           j ->> 'synced' = 'true' AND pg_is_in_recovery() \
+         FROM pg_replication_slots s, to_json(s) j WHERE slot_name = {}",
         escape_literal(name)
     );
-    let Some([plugin, is_ours, restart, confirmed, active, status]) = connection.rows(&sql).await?.pop()
+    let Some([plugin, is_ours, restart, confirmed, active, is_invalid, awaits_promotion]) =
+        connection.rows(&sql).await?.pop()
     else {
         return Ok(None);
     };
@@ -44,15 +47,20 @@ pub async fn find(connection: &mut Connection, settings: &Settings) -> Result<Op
              choose another slot.name, and take a new snapshot with snapshot.mode=when_needed"
         )));
     }
+    if awaits_promotion == "t" {
+        return Err(Error::Retriable(format!(
+            "Postgres is a standby, whose copy of the replication slot {name} can be read only after a promotion"
+        )));
+    }
     let confirmed = parse_lsn(&confirmed)
         .ok_or_else(|| Error::Retriable(format!("The replication slot {name} is still being created")))?;
-    let restart = parse_lsn(&restart).filter(|_| status != "lost");
+    let restart = parse_lsn(&restart).filter(|_| is_invalid != "t");
     Ok(Some(SlotState { restart, confirmed, is_active: active == "t" }))
 }
 
 pub async fn remove(connection: &mut Connection, settings: &Settings) -> Result<()> {
     let name = &settings.slot.name;
-    tracing::warn!("Dropping the replication slot {name}, which Postgres has invalidated");
+    tracing::warn!("Dropping the replication slot {name}, which can no longer be read");
     connection.query(&format!("SELECT pg_drop_replication_slot({})", escape_literal(name))).await?;
     Ok(())
 }
@@ -88,7 +96,7 @@ pub async fn publish(connection: &mut Connection, settings: &Settings) -> Result
         .rows(&format!("SELECT puballtables FROM pg_publication WHERE pubname = {literal}"))
         .await?
         .pop();
-    let options = if settings.slot.publishes_via_root { " WITH (publish_via_partition_root)" } else { "" };
+    let options = publication_options(settings, connection.version);
     let refuse = |reason: &str| {
         Err(Error::Fatal(format!(
             "The publication {name} {reason}, and publication.autocreate.mode is {mode}"
@@ -107,14 +115,16 @@ pub async fn publish(connection: &mut Connection, settings: &Settings) -> Result
             );
             let present: BTreeSet<String> =
                 connection.rows(&sql).await?.iter().map(|[schema, name]| qualified(schema, name)).collect();
-            let list = wanted.iter().map(|table| format!("ONLY {table}")).collect::<Vec<_>>().join(", ");
             match existing {
                 None if wanted.is_empty() => {
                     return refuse("cannot be created, since no table matches the filters");
                 }
-                None => format!("CREATE PUBLICATION {identifier} FOR TABLE {list}{options}"),
+                None => format!(
+                    "CREATE PUBLICATION {identifier} FOR TABLE {}{options}",
+                    table_list(wanted.iter())
+                ),
                 Some(_) if wanted.is_empty() || wanted == present => return Ok(()),
-                Some(_) => format!("ALTER PUBLICATION {identifier} SET TABLE {list}"),
+                Some(_) => alter_tables(&identifier, &present, &wanted),
             }
         }
         (_, Some(_)) => return Ok(()),
@@ -126,6 +136,34 @@ pub async fn publish(connection: &mut Connection, settings: &Settings) -> Result
         Err(failure) if failure.is_one_of(&["42710", "23505"]) => Ok(()),
         other => Ok(other.map(drop)?),
     }
+}
+
+fn publication_options(settings: &Settings, version: u32) -> String {
+    let mut options = Vec::new();
+    if settings.slot.publishes_via_root {
+        options.push("publish_via_partition_root");
+    }
+    // Without it, Postgres 18 refuses to update a table whose replica identity has a generated column.
+    if version >= 18 {
+        options.push("publish_generated_columns = stored");
+    }
+    if options.is_empty() { String::new() } else { format!(" WITH ({})", options.join(", ")) }
+}
+
+fn table_list<'a>(tables: impl Iterator<Item = &'a String>) -> String {
+    tables.map(|table| format!("ONLY {table}")).collect::<Vec<_>>().join(", ")
+}
+
+/// Names only the tables that differ. SET TABLE would remove the column lists and row filters of the others.
+fn alter_tables(publication: &str, present: &BTreeSet<String>, wanted: &BTreeSet<String>) -> String {
+    let mut sql = String::new();
+    for (action, tables) in [("DROP", present.difference(wanted)), ("ADD", wanted.difference(present))] {
+        let list = table_list(tables);
+        if !list.is_empty() {
+            sql += &format!("ALTER PUBLICATION {publication} {action} TABLE {list};");
+        }
+    }
+    sql
 }
 
 /// Alters only the tables that differ, since that locks them.

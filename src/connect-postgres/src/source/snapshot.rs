@@ -10,6 +10,7 @@ use postgres_protocol::escape::{escape_identifier, escape_literal};
 use super::events::{Event, Events, Place, mark_snapshot};
 use super::names::matches_any;
 use super::pgoutput::{Cell, Relation, Tuple};
+use super::publication::Publication;
 use super::settings::Settings;
 use super::table::Table;
 use super::{BATCH_BYTES, catalog};
@@ -19,6 +20,7 @@ use crate::qualified;
 
 pub struct Snapshot {
     settings: Arc<Settings>,
+    publication: Publication,
     waiting: VecDeque<Relation>,
     reading: Option<Reading>,
     /// The last row. Its mark depends on what follows it.
@@ -86,6 +88,7 @@ impl Snapshot {
         }
         Ok(Snapshot {
             settings: settings.clone(),
+            publication: Publication::read(connection, settings).await?,
             waiting: tables.into(),
             reading: None,
             held: None,
@@ -140,15 +143,17 @@ impl Snapshot {
         Ok(records)
     }
 
-    async fn start_table(&self, connection: &mut Connection, relation: Relation) -> Result<Reading> {
+    async fn start_table(&self, connection: &mut Connection, mut relation: Relation) -> Result<Reading> {
         let (oid, name) = (relation.oid, qualified(&relation.schema, &relation.name));
+        let readable = self.publication.readable(oid);
+        relation.columns = catalog::readable_columns(connection, oid, &readable).await?;
         let table = Table::new(
             catalog::definition(connection, relation, &self.settings.modes).await?,
             &self.settings,
         )?;
         let columns = table.definition.columns.iter().enumerate().filter(|(index, _)| table.reads(*index));
         let list = columns.map(|(_, column)| escape_identifier(&column.name)).collect::<Vec<_>>().join(", ");
-        let select = format!("SELECT {list} FROM {name}");
+        let select = format!("SELECT {list} FROM {}", readable.rows_of(&name));
         // The empty query takes the lock. A table that was rewritten before would look empty to this transaction.
         let sql = format!(
             "{select} LIMIT 0; SELECT relfilenode <> pg_relation_filenode(oid) FROM pg_class WHERE oid = {oid}"
@@ -157,9 +162,17 @@ impl Snapshot {
         if is_rewritten == "t" {
             return Err(Error::Retriable(format!("The table {name} was rewritten during the snapshot")));
         }
-        connection
-            .start(self.settings.snapshot.queries.get(&table.definition.id()).unwrap_or(&select))
-            .await?;
+
+        let query = match (self.settings.snapshot.queries.get(&table.definition.id()), readable.filter) {
+            (None, _) => select,
+            (Some(own), None) => own.clone(),
+            (Some(own), Some(filter)) => {
+                // The line break ends a comment at the end of the user's query.
+                let own = own.trim_end_matches(|c: char| c == ';' || c.is_whitespace());
+                format!("SELECT * FROM ({own}\n) own WHERE {filter}")
+            }
+        };
+        connection.start(&query).await?;
         Ok(Reading { table, columns: Vec::new(), has_rows: false })
     }
 }

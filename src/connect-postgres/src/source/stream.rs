@@ -9,13 +9,15 @@ use postgres_protocol::escape::escape_identifier;
 
 use super::changes::Changes;
 use super::events::Events;
+use super::history::{Loss, Replay, Verdict};
 use super::pgoutput::{self, Cell, Lsn, Message, format_lsn};
 use super::position::Position;
+use super::publication::Publication;
 use super::settings::Settings;
 use super::table::Table;
-use super::{BATCH_BYTES, POLL_TIME, catalog, now_micros, partitions, reselect};
+use super::{BATCH_BYTES, POLL_TIME, catalog, now_micros, partitions, reselect, slot};
 use crate::connection::{Connection, READ_BYTES};
-use crate::frame::Failure;
+use crate::frame::{self, Failure, Frame};
 
 /// The server sends each change on its own. Waiting lets one read take many.
 const PAUSE: Duration = Duration::from_millis(3);
@@ -24,11 +26,34 @@ const LINGER: Duration = Duration::from_millis(100);
 /// The server is asked for an answer every second.
 const MAX_SILENCE: Duration = Duration::from_secs(120);
 
+/// Why a stream cannot go on.
+pub enum Stop {
+    /// A new snapshot can repair it.
+    Loss(Loss),
+    Error(Error),
+}
+
+impl From<Error> for Stop {
+    fn from(error: Error) -> Stop {
+        Stop::Error(error)
+    }
+}
+
+impl From<Failure> for Stop {
+    fn from(failure: Failure) -> Stop {
+        Stop::Error(failure.into())
+    }
+}
+
+type Streamed<T> = std::result::Result<T, Stop>;
+
 /// Times are on the monotonic clock, from the start of the stream.
 pub struct Stream {
     runtime: Runtime,
     settings: Arc<Settings>,
     connection: Connection,
+    replay: Replay,
+    publication: Publication,
     changes: Changes,
     elapsed: Box<dyn Fn() -> Duration + Send + Sync>,
     received: Lsn,
@@ -42,30 +67,40 @@ pub struct Stream {
     silence: Duration,
     next_status: Duration,
     next_heartbeat: Duration,
+    next_publication_check: Duration,
 }
 
 impl Stream {
     pub async fn start(
         runtime: &Runtime,
         mut connection: Connection,
+        catalog: &mut Connection,
         settings: &Arc<Settings>,
         events: Events,
         position: Position,
     ) -> Result<Stream> {
-        let (slot, lsn) = (escape_identifier(&settings.slot.name), format_lsn(position.commit));
-        // replication commands have no escapes with backslashes
-        let publication = escape_identifier(&settings.slot.publication).replace('\'', "''");
-        let messages = if connection.version >= 14 { ", messages 'true'" } else { "" };
-        let options = format!("proto_version '1', publication_names '{publication}'{messages}");
-        connection.start(&format!("START_REPLICATION SLOT {slot} LOGICAL {lsn} ({options})")).await?;
-        if connection.next().await?.tag != b'W' {
-            return Err(Failure::malformed().into());
+        let publication = Publication::read(catalog, settings).await?;
+        publication.warn_of_gaps(catalog, settings).await?;
+
+        // Until the stream holds the slot, as during a long snapshot, it can be advanced, invalidated or dropped.
+        // The next start of the task decides what follows from that.
+        let started = start_replication(&mut connection, settings, Replay::start(&position)).await;
+        let name = &settings.slot.name;
+        let Some(slot) = slot::find(catalog, settings).await?.filter(|slot| slot.restart.is_some()) else {
+            return Err(Error::Retriable(format!("The replication slot {name} was dropped or invalidated")));
+        };
+        started?;
+        if settings.slot.checks_offset && slot.confirmed > position.commit {
+            return Err(Error::Retriable(format!("Another client has advanced the replication slot {name}")));
         }
+
         let (clock, started) = (runtime.clock.clone(), runtime.clock.now());
         Ok(Stream {
             runtime: runtime.clone(),
             settings: settings.clone(),
             connection,
+            replay: Replay::new(&position, slot.confirmed),
+            publication,
             changes: Changes::new(settings.clone(), events, position),
             elapsed: Box::new(move || clock.now().since(started)),
             received: 0,
@@ -76,15 +111,20 @@ impl Stream {
             silence: Duration::ZERO,
             next_status: Duration::ZERO,
             next_heartbeat: Duration::ZERO,
+            next_publication_check: Duration::ZERO,
         })
     }
 
     /// The next records, and the position after them if it is worth storing.
-    pub async fn read(&mut self, catalog: &mut Connection) -> Result<(Vec<Record>, Option<Position>)> {
+    pub async fn read(&mut self, catalog: &mut Connection) -> Streamed<(Vec<Record>, Option<Position>)> {
         let start = (self.elapsed)();
         if start >= self.next_status {
             self.send_status(true).await?;
             self.next_status = start + POLL_TIME;
+        }
+        if start >= self.next_publication_check {
+            self.publication.refresh(catalog, &self.settings).await?;
+            self.next_publication_check = start.saturating_add(self.settings.slot.quiet_interval);
         }
         self.collect(catalog, start).await?;
         let now = (self.elapsed)();
@@ -107,17 +147,12 @@ impl Stream {
         Ok((records, Some(position)))
     }
 
-    async fn collect(&mut self, catalog: &mut Connection, start: Duration) -> Result<()> {
+    async fn collect(&mut self, catalog: &mut Connection, start: Duration) -> Streamed<()> {
         let heartbeat = self.settings.heartbeat.map_or(Duration::MAX, |_| self.next_heartbeat);
         let (mut end, mut bytes) = (heartbeat.clamp(start + PAUSE, start + POLL_TIME), 0);
         loop {
             self.changes.output.place.now = now_micros(&self.runtime);
-            while let Some(frame) = self.connection.buffered()? {
-                if frame.tag != b'd' {
-                    return Err(Error::Retriable(
-                        "Postgres has ended the replication, probably to shut down".to_owned(),
-                    ));
-                }
+            while let Some(frame) = self.buffered_data()? {
                 bytes += frame.body.len();
                 self.handle(catalog, &frame.body).await?;
                 if self.changes.output.records.len() >= self.settings.batch_records || bytes >= BATCH_BYTES {
@@ -145,9 +180,44 @@ impl Stream {
         }
     }
 
-    async fn handle(&mut self, catalog: &mut Connection, body: &[u8]) -> Result<()> {
+    /// The next message of the replication that is already read.
+    fn buffered_data(&mut self) -> Streamed<Option<Frame>> {
+        loop {
+            let frame = match self.connection.buffered() {
+                // Up to version 17, a missing publication is an error: undefined_object.
+                Err(Failure::Refused { code, message })
+                    if code == "42704" && message.contains(&self.settings.slot.publication) =>
+                {
+                    return Err(Stop::Loss(Loss::NoPublication));
+                }
+                other => other?,
+            };
+            match frame {
+                None | Some(Frame { tag: b'd', .. }) => return Ok(frame),
+                Some(Frame { tag: b'N', body }) if warns_of_missing_publication(&body) => {
+                    return Err(Stop::Loss(Loss::NoPublication));
+                }
+                Some(Frame { tag: b'N', body }) => {
+                    tracing::warn!("Postgres warns: {}", frame::response_field(&body, b'M'));
+                }
+                Some(_) => {
+                    let text = "Postgres has ended the replication, probably to shut down";
+                    return Err(Error::Retriable(text.to_owned()).into());
+                }
+            }
+        }
+    }
+
+    async fn handle(&mut self, catalog: &mut Connection, body: &[u8]) -> Streamed<()> {
         let (lsn, message) = pgoutput::parse(body)?;
         self.received = self.received.max(lsn);
+        self.is_awaited |= message == Message::Keepalive { wants_reply: true };
+        match self.replay.judge(lsn, &message) {
+            Verdict::Apply => {}
+            Verdict::Skip => return Ok(()),
+            Verdict::Diverged => return Err(Stop::Loss(Loss::OtherTransactions)),
+        }
+
         match message {
             Message::Relation(relation)
                 if self.settings.selection.captures(&relation.schema, &relation.name)? =>
@@ -162,8 +232,10 @@ impl Stream {
             }
             message => {
                 let found = match (self.changes.incomplete_create(&message), self.changes.output.place.xid) {
-                    (Some((table, new)), Some(xid)) => {
-                        reselect::missing_values(&self.runtime, catalog, table, xid, &new).await?
+                    (Some((oid, table, new)), Some(xid)) => {
+                        self.publication.refresh(catalog, &self.settings).await?;
+                        let readable = self.publication.readable(oid);
+                        reselect::missing_values(&self.runtime, catalog, table, &readable, xid, &new).await?
                     }
                     _ => Vec::new(),
                 };
@@ -171,7 +243,6 @@ impl Stream {
                 if let Message::Row { new: Some(new), .. } = &mut message {
                     found.iter().for_each(|(column, text)| new.cells[*column] = Cell::Text(text));
                 }
-                self.is_awaited |= message == Message::Keepalive { wants_reply: true };
                 self.changes.apply(lsn, message)?;
             }
         }
@@ -188,9 +259,34 @@ impl Stream {
     }
 
     async fn send_status(&mut self, wants_reply: bool) -> Result<()> {
+        // Postgres takes 0 for no confirmation.
+        let confirmed = if self.replay.is_over { self.confirmed } else { 0 };
         let status =
-            pgoutput::status_update(self.received, self.confirmed, now_micros(&self.runtime), wants_reply);
+            pgoutput::status_update(self.received, confirmed, now_micros(&self.runtime), wants_reply);
         self.connection.output.extend_from_slice(&status);
         Ok(self.connection.send().await?)
     }
+}
+
+async fn start_replication(connection: &mut Connection, settings: &Settings, start: Lsn) -> Result<()> {
+    let slot = escape_identifier(&settings.slot.name);
+    let lsn = format_lsn(start);
+    // replication commands have no escapes with backslashes
+    let publication = escape_identifier(&settings.slot.publication).replace('\'', "''");
+    let messages = if connection.version >= 14 { ", messages 'true'" } else { "" };
+    let options = format!("proto_version '1', publication_names '{publication}'{messages}");
+
+    connection.start(&format!("START_REPLICATION SLOT {slot} LOGICAL {lsn} ({options})")).await?;
+    if connection.next().await?.tag != b'W' {
+        return Err(Failure::malformed().into());
+    }
+    connection.returns_notices = true;
+    Ok(())
+}
+
+/// From version 18 on, Postgres warns once and then leaves the changes out. The text depends on the server's language,
+/// and a wait for a standby has the same SQLSTATE, so the source file tells them apart.
+pub fn warns_of_missing_publication(notice: &[u8]) -> bool {
+    frame::response_field(notice, b'C') == "55000"
+        && frame::response_field(notice, b'F').ends_with("pgoutput.c")
 }

@@ -61,7 +61,7 @@ fn row<'a>(oid: u32, old: Option<&'a str>, new: Option<[Cell<'a>; 2]>) -> Messag
 
 fn records(line: &str, message: Message) -> Vec<Record> {
     let mut changes = changes(&settings(line), Position::default());
-    changes.apply(10, Message::Begin { micros: 0, xid: 1 }).unwrap();
+    changes.apply(10, Message::Begin { commit: 20, micros: 0, xid: 1 }).unwrap();
     changes.apply(10, message).unwrap();
     changes.output.records
 }
@@ -71,6 +71,10 @@ fn field<'a>(record: &'a Record, name: &str) -> &'a Value {
         return &Value::Null;
     };
     &values[schema.position(name).unwrap()]
+}
+
+fn offset(position: Position) -> serde_json::Value {
+    Stored { position, bounds_slot: true, log: None }.to_offset("p")
 }
 
 fn text(text: &str) -> Value {
@@ -108,7 +112,7 @@ fn stream(transactions: &[Vec<(u32, bool)>]) -> Vec<(Lsn, Vec<(Lsn, Message<'sta
         let (mut lsn, commit) = (Lsn::from(xid), 1000 + 10 * Lsn::from(xid));
         let mut messages = vec![
             (commit - 1, Message::Keepalive { wants_reply: false }),
-            (lsn, Message::Begin { micros: 5, xid }),
+            (lsn, Message::Begin { commit, micros: 5, xid }),
         ];
         for &(oid, is_same) in steps {
             lsn += Lsn::from(!is_same);
@@ -147,7 +151,7 @@ proptest! {
                     changes.apply(lsn, message).unwrap();
                 }
                 records.extend(changes.output.records.iter().map(summary));
-                position = Position::from_offset(&changes.position.to_offset()).unwrap();
+                position = Position::from_offset(&offset(changes.position)).unwrap();
             }
             records
         };
@@ -162,7 +166,7 @@ proptest! {
         bytes in prop::collection::vec(prop_oneof![4 => Just(0), 2 => 1..3u8, 1 => Just(b't'), 1 => Just(b'n'), 1 => any::<u8>()], 0..50),
     ) {
         let mut changes = changes(&settings(""), Position::default());
-        changes.apply(1, Message::Begin { micros: 0, xid: 1 }).unwrap();
+        changes.apply(1, Message::Begin { commit: 20, micros: 0, xid: 1 }).unwrap();
         if let Ok((lsn, message)) = pgoutput::parse(&[b"w".as_slice(), &[0xff; 24], &[tag], &bytes].concat()) {
             let is_row = matches!(message, Message::Row { oid, .. } if oid != 1 && oid != 2);
             prop_assert!(changes.apply(lsn, message).is_err() || !is_row);
@@ -210,13 +214,13 @@ fn the_offsets_of_debezium_are_understood() {
 fn the_mode_the_offset_and_the_slot_decide_on_a_snapshot() {
     let decide = |mode: &str, phase: Option<Phase>, restart: Option<Lsn>| {
         let position = |phase| Position { commit: 50, phase, ..Position::default() };
-        let stored = phase.and_then(|phase| Stored::from_offset(&position(phase).to_offset()));
+        let stored = phase.and_then(|phase| Stored::from_offset(&offset(position(phase)), "p"));
         let slot = restart.map(|restart| SlotState {
             restart: Some(restart),
             confirmed: restart + 1,
             is_active: false,
         });
-        let start = start::decide(&settings(&format!("snapshot.mode={mode}")), stored, slot).ok()?;
+        let start = start::decide(&settings(&format!("snapshot.mode={mode}")), stored, slot, None).ok()?;
         Some((start.takes_snapshot, start.position.map(|position| position.commit)))
     };
     assert_eq!(decide("initial", None, Some(40)), Some((true, None)));
@@ -232,13 +236,16 @@ fn the_mode_the_offset_and_the_slot_decide_on_a_snapshot() {
 
 #[test]
 fn a_slot_that_has_lost_changes_needs_a_snapshot() {
-    let ours = Position { commit: 50, ..Position::default() }.to_offset();
+    let ours = offset(Position { commit: 50, ..Position::default() });
     let decide = |mode: &str, offset, restart, is_active| {
         let slot = SlotState { restart, confirmed: 60, is_active };
-        start::decide(&settings(&format!("snapshot.mode={mode}")), Stored::from_offset(offset), Some(slot))
-            .map(|start| {
-                (start.takes_snapshot, start.position.map(|position| position.commit), start.drops_slot)
-            })
+        start::decide(
+            &settings(&format!("snapshot.mode={mode}")),
+            Stored::from_offset(offset, "p"),
+            Some(slot),
+            None,
+        )
+        .map(|start| (start.takes_snapshot, start.position.map(|position| position.commit), start.drops_slot))
     };
     assert!(
         matches!(decide("initial", &ours, Some(40), false), Err(Error::Fatal(text)) if text.contains("advanced"))

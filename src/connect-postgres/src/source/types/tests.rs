@@ -120,6 +120,14 @@ fn literals_become_defaults_and_functions_become_zeros() {
 }
 
 #[test]
+fn the_longest_and_the_infinite_intervals_keep_their_value() {
+    let micros = |text: &str| Kind::Interval.value(text, &settings("").modes);
+    assert_eq!(micros("2562047788:00:01"), Some(Value::Int64(9_223_372_036_801_000_000)));
+    assert_eq!(micros("infinity"), Some(Value::Int64(i64::MAX)));
+    assert_eq!(micros("-infinity"), Some(Value::Int64(i64::MIN)));
+}
+
+#[test]
 fn money_is_read_in_any_locale() {
     let mut modes = settings("decimal.handling.mode=string").modes.clone();
     assert_eq!(Kind::Money.value("-1.234,50 €", &modes), Some(Value::String("-1234.50".to_owned())));

@@ -57,14 +57,16 @@ impl Parts<'_> {
 
     /// The microseconds of `H[:MM[:SS[.ffffff]]]`.
     fn time(&mut self) -> Option<i64> {
+        // An interval has up to 2,562,047,788 hours.
         let seconds =
-            self.number(9)? * 3600 + self.after(b':').unwrap_or(0) * 60 + self.after(b':').unwrap_or(0);
+            self.number(10)? * 3600 + self.after(b':').unwrap_or(0) * 60 + self.after(b':').unwrap_or(0);
+        let micros = seconds.checked_mul(SECOND)?;
         if !self.skip(b'.') {
-            return Some(seconds * SECOND);
+            return Some(micros);
         }
         let before = self.0.len();
         let fraction = self.number(6)?;
-        Some(seconds * SECOND + fraction * 10i64.pow((6 - (before - self.0.len())) as u32))
+        micros.checked_add(fraction * 10i64.pow((6 - (before - self.0.len())) as u32))
     }
 
     /// A time with an optional sign, such as the offset of a zone.
@@ -77,7 +79,7 @@ impl Parts<'_> {
     fn timestamp(&mut self) -> Option<(i64, i64)> {
         let days = self.date()?;
         self.skip(b' ');
-        let micros = self.time()? - self.signed_time().unwrap_or(0);
+        let micros = self.time()?.checked_sub(self.signed_time().unwrap_or(0))?;
         Some((days + micros.div_euclid(DAY), micros.rem_euclid(DAY)))
     }
 }
@@ -137,7 +139,11 @@ pub fn timestamp(text: &str, unit: Unit) -> Option<Value> {
 pub fn zoned_time(text: &str) -> Option<Value> {
     let mut parts = Parts(text.as_bytes());
     let (local, offset) = (parts.time()?, parts.signed_time()?);
-    Some(iso(None, Some(if (local, offset) == (DAY, 0) { DAY } else { (local - offset).rem_euclid(DAY) }), 0))
+    Some(iso(
+        None,
+        Some(if (local, offset) == (DAY, 0) { DAY } else { local.checked_sub(offset)?.rem_euclid(DAY) }),
+        0,
+    ))
 }
 
 pub fn zoned_timestamp(text: &str, places: usize) -> Option<Value> {
@@ -150,6 +156,14 @@ pub fn zoned_timestamp(text: &str, places: usize) -> Option<Value> {
 
 /// From a text such as `1 year -2 mons +3 days -04:05:06.78`.
 pub fn interval(text: &str, is_text: bool) -> Option<Value> {
+    // These exist from Postgres 17 on, and get the same values as those of a timestamp.
+    match text {
+        "infinity" | "-infinity" if is_text => return Some(Value::String(text.to_owned())),
+        "infinity" => return Some(Value::Int64(i64::MAX)),
+        "-infinity" => return Some(Value::Int64(i64::MIN)),
+        _ => {}
+    }
+
     let (mut years, mut months, mut days, mut micros) = (0i32, 0i32, 0i32, 0);
     let mut words = text.split(' ');
     while let Some(word) = words.next() {
