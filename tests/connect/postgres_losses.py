@@ -275,6 +275,27 @@ def synchronized_slot() -> None:
     standby.kill()
 
 
+def slot_on_standby() -> None:
+    """The task reads from a standby, which is promoted meanwhile. Its next start accepts the new timeline."""
+    primary = new_primary()
+    config = source(primary, "follows", TABLE + "CREATE PUBLICATION dbz_publication FOR ALL TABLES")
+    standby = new_standby(primary, has_slots=False)
+    worker.put("follows", moved_to(standby, config))
+    until("it streams", lambda: worker.check("follows") and primary.sql("SELECT pg_log_standby_snapshot()") and standby.is_streaming("follows"))
+    primary.sql("INSERT INTO t VALUES (2)", "follows")
+    wait_for_events("follows", "r1 c2")
+
+    primary.kill()
+    promote(standby)
+    write_confirmed(standby, "follows", "INSERT INTO t VALUES (3)")
+    standby.kill()
+    standby.start()
+    standby.sql("INSERT INTO t VALUES (4)", "follows")
+    wait_for_events("follows", "r1 c2 c3 c4")
+    stop(standby, "follows")
+    standby.kill()
+
+
 def dropped_publication() -> None:
     """Postgres 18 only warns of it, and this database hides warnings."""
     config = source(postgres, "gap", TABLE + "ALTER DATABASE gap SET client_min_messages = error")
@@ -413,6 +434,7 @@ CHECKS: dict[Callable[[], None], int] = {
     other_cluster: 10,
     promoted_standby: 10,
     synchronized_slot: 17,
+    slot_on_standby: 16,
     dropped_publication: 10,
     removed_table: 10,
     lists_and_filters: 15,

@@ -19,8 +19,10 @@ pub const READ_BYTES: usize = 128 << 10;
 const MAX_EARLY_BYTES: usize = 64 << 20;
 
 /// Values travel as text, so their format must not depend on the settings of the server.
-const FORMATS: &str = "SET DateStyle = ISO; SET IntervalStyle = postgres; SET TimeZone = UTC; \
-    SET extra_float_digits = 3; SET bytea_output = hex; SET standard_conforming_strings = on";
+/// It is one statement, since older servers take no more on a replication connection.
+const FORMATS: &str = "SELECT set_config('DateStyle', 'ISO', false), set_config('IntervalStyle', 'postgres', false), \
+    set_config('TimeZone', 'UTC', false), set_config('extra_float_digits', '3', false), \
+    set_config('bytea_output', 'hex', false), set_config('standard_conforming_strings', 'on', false)";
 
 /// Where to connect, and as which user. It has no `Debug`, since it holds a password.
 #[derive(Clone, PartialEq)]

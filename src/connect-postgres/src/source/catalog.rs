@@ -73,11 +73,11 @@ async fn key(connection: &mut Connection, oid: u32) -> Result<Vec<String>> {
 async fn types(connection: &mut Connection, columns: &[RelationColumn]) -> Result<Types> {
     let oids: Vec<String> = columns.iter().map(|column| column.type_oid.to_string()).collect();
     let sql = format!(
-        "WITH RECURSIVE used(oid) AS (SELECT unnest('{{{}}}'::oid[]) \
-           UNION SELECT unnest(ARRAY[typbasetype, typelem]) FROM pg_type JOIN used USING (oid)) \
-         SELECT oid, typname, typtype, typbasetype, typtypmod, CASE WHEN typcategory = 'A' THEN typelem END, \
+        "WITH RECURSIVE used(id) AS (SELECT unnest('{{{}}}'::oid[]) \
+           UNION SELECT unnest(ARRAY[typbasetype, typelem]) FROM pg_type JOIN used ON id = pg_type.oid) \
+         SELECT t.oid, typname, typtype, typbasetype, typtypmod, CASE WHEN typcategory = 'A' THEN typelem END, \
            to_json(ARRAY(SELECT enumlabel FROM pg_enum WHERE enumtypid = t.oid ORDER BY enumsortorder)) \
-         FROM pg_type t JOIN used USING (oid)",
+         FROM pg_type t JOIN used ON id = t.oid",
         oids.join(",")
     );
     let mut types = Types::default();

@@ -33,7 +33,8 @@ pub struct Publication {
 }
 
 struct Published {
-    columns: Option<Vec<String>>,
+    /// The columns that are left out. Unlike the others, they stay the same when a table gains a column.
+    hidden: Vec<String>,
     filter: Option<String>,
     /// Whether it has a column list or a row filter.
     is_restricted: bool,
@@ -43,8 +44,7 @@ struct Published {
 /// The part of a table that may be read.
 #[derive(Default)]
 pub struct Readable<'a> {
-    /// `None` for all.
-    columns: Option<&'a [String]>,
+    hidden: &'a [String],
     /// A condition in SQL.
     pub filter: Option<&'a str>,
     /// The rows of its children and partitions are left out, since other lists and filters apply to them.
@@ -53,7 +53,7 @@ pub struct Readable<'a> {
 
 impl Readable<'_> {
     pub fn has_column(&self, name: &str) -> bool {
-        self.columns.is_none_or(|columns| columns.iter().any(|column| column == name))
+        !self.hidden.iter().any(|column| column == name)
     }
 
     /// What follows FROM in a query, up to and including a condition to which more can be added with AND.
@@ -99,7 +99,7 @@ impl Publication {
 
         let is_in_partition_tree = table.is_partitioned || self.partition_parents.contains_key(&oid);
         Readable {
-            columns: table.columns.as_deref(),
+            hidden: &table.hidden,
             filter: table.filter.as_deref(),
             is_only: !is_in_partition_tree && (table.is_restricted || has_restricted_child),
         }
@@ -199,7 +199,9 @@ async fn published_tables(
     settings: &Settings,
 ) -> Result<BTreeMap<u32, Published>> {
     let restrictions = if connection.version >= 15 {
-        "to_json(coalesce(attnames, '{}')), rowfilter, c.oid IN (SELECT prrelid FROM pg_publication_rel \
+        "to_json(ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 \
+           AND NOT attisdropped AND attname <> ALL (coalesce(attnames, '{}')))), \
+         rowfilter, c.oid IN (SELECT prrelid FROM pg_publication_rel \
            JOIN pg_publication p ON p.oid = prpubid WHERE p.pubname = t.pubname AND prattrs IS NOT NULL)"
     } else {
         "NULL, NULL, false"
@@ -212,17 +214,17 @@ async fn published_tables(
     );
 
     let mut tables = BTreeMap::new();
-    for [oid, kind, names, filter, has_list] in connection.rows(&sql).await? {
+    for [oid, kind, unpublished, filter, has_list] in connection.rows(&sql).await? {
         let has_list = has_list == "t";
-        // Without a list, the names lack only generated columns. From version 18 on that is the publication's
+        // Without a list, only generated columns are unpublished. From version 18 on that is the publication's
         // choice. Before, it has none, and the snapshot keeps these columns, as Debezium's does.
-        let mut columns = None;
+        let mut hidden = Vec::new();
         if has_list || connection.version >= 18 {
-            columns = Some(serde_json::from_str(&names).map_err(|_| Failure::malformed())?);
+            hidden = serde_json::from_str(&unpublished).map_err(|_| Failure::malformed())?;
         }
 
         let table = Published {
-            columns,
+            hidden,
             is_restricted: has_list || !filter.is_empty(),
             filter: Some(filter).filter(|filter| !filter.is_empty()),
             is_partitioned: kind == "p",
