@@ -304,7 +304,7 @@ def source_errors():
     reports("plugin", {**config, "slot.name": "other"}, "uses the plugin test_decoding")
     reports("foreign", {**postgres.source("foreign"), "slot.name": "other"}, "does not belong to this database")
     reports("unpublished", {**config, "publication.autocreate.mode": "disabled"}, "dbz_publication does not exist")
-    for key, value in (("database.sslmode", "verify-ca"), ("signal.data.collection", "public.signals"), ("table.include.list", "a(?!b)")):
+    for key, value in (("database.sslmode", "verify-ca"), ("signal.data.collection", "public.signals"), ("table.include.list", "a(b")):
         status, body = worker.call("PUT", "/connectors/refused/config", {**config, key: value})
         expect(f"the answer to {key}", (status, key in body["message"]), (400, True))
 

@@ -199,6 +199,7 @@ def new_standby(primary: Postgres, has_slots: bool, *settings: str) -> Postgres:
         (data / "postgresql.auto.conf").write_text(lines, "ascii")
     else:
         (data / "recovery.conf").write_text(lines + "standby_mode = on\n", "ascii")
+        shutil.chown(data / "recovery.conf", data.stat().st_uid)
     standby.start()
     return standby
 

@@ -137,7 +137,7 @@ class Postgres(Process):
         with open(os.path.join(data, "pg_hba.conf"), "w", encoding="ascii") as file:
             file.writelines(f"host all {user} 127.0.0.1/32 {method}\n" for user, method in methods.items())
         settings = ["listen_addresses=127.0.0.1", f"port={self.port}", "unix_socket_directories=", "wal_level=logical", "fsync=off"]
-        settings += ["max_replication_slots=40", "max_wal_senders=40", "max_connections=200", "wal_sender_timeout=20s", *further]
+        settings += ["max_replication_slots=40", "max_wal_senders=40", "max_connections=200", "wal_sender_timeout=20s", "password_encryption=scram-sha-256", *further]
         super().__init__(stack, [f"{self.bin}/postgres", "-D", data, *[f"--{line}" for line in settings]], **options)
 
     def start(self):
