@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{fields, fields_mut};
-use crate::value::check_size;
+use crate::value::{Order, check_size};
 use crate::{EvalError, Value};
 
 /// As in ksqlDB, a histogram ignores further keys.
@@ -20,6 +20,7 @@ pub(crate) enum Collect {
     Top {
         count: usize,
         is_distinct: bool,
+        order: Order,
     },
     /// Structs of an offset and a value, the oldest first. Without a count, the result is one value.
     ByOffset {
@@ -93,8 +94,8 @@ impl Collect {
     /// Where an entry belongs in the array, if anywhere, and how long the array may be.
     fn place(self, entries: &[Value], entry: &Value) -> Option<(usize, usize)> {
         match self {
-            Self::Top { count, is_distinct } => {
-                let index = entries.partition_point(|other| sort_key(other) >= sort_key(entry));
+            Self::Top { count, is_distinct, order } => {
+                let index = entries.partition_point(|other| order(sort_key(other), sort_key(entry)).is_ge());
                 let is_repeated = is_distinct && entries[..index].last() == Some(entry);
                 (index < count && !is_repeated && !sort_key(entry).is_null()).then_some((index, count))
             }

@@ -9,6 +9,7 @@ use moments::Moments;
 
 use crate::ast::Arithmetic;
 use crate::eval::arithmetic;
+use crate::value::order_of;
 use crate::{BoundExpr, Decimal, Env, EvalError, Rounding, SqlType, Value};
 
 /// How an aggregate function combines values.
@@ -116,8 +117,10 @@ impl Aggregate {
             Fold::Count => *state = Value::BigInt(state.as_i64().unwrap_or(0).wrapping_add(weight)),
             Fold::CountDistinct => distinct::add(state, value),
             Fold::Sum => *state = self.sum(state, value, weight)?,
-            Fold::Min if value < state => *state = value.clone(),
-            Fold::Max if state.is_null() || value > state => *state = value.clone(),
+            Fold::Min if order_of(&self.ty)(value, state).is_lt() => *state = value.clone(),
+            Fold::Max if state.is_null() || order_of(&self.ty)(value, state).is_gt() => {
+                *state = value.clone()
+            }
             Fold::Min | Fold::Max => {}
             Fold::Average => add_to_average(state, value.as_f64().unwrap_or(0.0) * weight as f64, weight),
             Fold::Variance | Fold::Deviation | Fold::Correlation => {

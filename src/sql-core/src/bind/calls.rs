@@ -150,10 +150,16 @@ impl Binder<'_> {
     fn arguments(&mut self, info: &FunctionInfo, exprs: &[Expr], at: Position) -> Result<Call> {
         let bound = self.all(exprs)?;
         let types = Vec::from_iter(bound.iter().map(|argument| &argument.ty));
-        let Some(found) = choose(info.signatures, &types).or_else(|| with_time_literals(info, &bound)) else {
+        let Some(mut found) = choose(info.signatures, &types).or_else(|| with_time_literals(info, &bound))
+        else {
             let types = Vec::from_iter(types.iter().take(20).map(|ty| ty.to_plain_string()));
             return Err(mismatch(info, &format!("({})", types.join(", ")), at));
         };
+        // As a DOUBLE, a number without a schema would lose digits before the point.
+        if matches!(info.name, "ROUND" | "TRUNC") && bound[0].ty == SqlType::Any {
+            found.parameters[0] = ("N", SqlType::Any);
+            found.result = SqlType::Any;
+        }
         let mut arguments = Vec::new();
         for ((argument, expr), (pattern, ty)) in bound.into_iter().zip(exprs).zip(found.parameters) {
             // As in ksqlDB, a call that fails is NULL for the call around it.
@@ -200,6 +206,10 @@ impl Binder<'_> {
         let fold = prepare(&mut call)?;
         let input = match call.arguments.len() {
             0 => Typed::literal(true.into(), call.at),
+            // A value that is no number is left out of a sum. The caller must hear of that.
+            1 if info.signatures[0].starts_with("(N)") && *call.ty(0) == SqlType::Any => {
+                call.arguments.remove(0).failing()
+            }
             1 => call.arguments.remove(0),
             _ => self.tuple(call.arguments, SqlType::Null, call.at),
         };

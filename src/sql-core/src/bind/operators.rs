@@ -4,6 +4,7 @@ use super::coerce::arithmetic_type;
 use super::{Binder, Prepared, Result, Typed, boolean, common_type};
 use crate::ast::{Arithmetic, Comparison, Expr, ExprKind, TimeUnit};
 use crate::eval::cast::to_number;
+use crate::eval::compare::holds_untyped;
 use crate::eval::like::Like;
 use crate::eval::{Kernel, Node, arithmetic, kernel};
 use crate::time::{DAY, Zone};
@@ -40,6 +41,11 @@ impl Binder<'_> {
             return Err(SqlError::new(at, format!("Cannot negate {ty:#}.")));
         }
         let operand = self.number(operand);
+        if ty == SqlType::Any {
+            // Unlike a BIGINT, it does not wrap around.
+            let subtract = kernel(|a| arithmetic::dynamic(Arithmetic::Subtract, &Value::Int(0), a.get(0)));
+            return Ok(self.apply(subtract, vec![operand], true, ty, at));
+        }
         Ok(self.apply(kernel(|a| Ok(arithmetic::negate(a.get(0)))), vec![operand], true, ty, at))
     }
 
@@ -157,6 +163,10 @@ impl Binder<'_> {
             {
                 None
             }
+            Some(SqlType::Any) if !is_equality && !left.ty.is_number() && !right.ty.is_number() => {
+                let compare = kernel(move |a| Ok(holds_untyped(op, a.get(0), a.get(1)).into()));
+                return Ok(self.apply(compare, vec![left, right], false, SqlType::Boolean, at).node);
+            }
             // Values of all number types compare with each other as they are.
             Some(ty) if ty.is_number() || ty == SqlType::Any => Some([left, right]),
             Some(ty) => Some([self.coerce(left, &ty)?, self.coerce(right, &ty)?]),
@@ -179,7 +189,7 @@ impl Binder<'_> {
             }
             (SqlType::String, ty) if ty.is_time() => self.coerce(side, ty),
             (SqlType::Date, SqlType::Timestamp) => self.coerce(side, &SqlType::Timestamp),
-            (SqlType::Decimal { .. }, SqlType::Double | SqlType::Any) => self.coerce(side, &SqlType::Double),
+            (SqlType::Decimal { .. }, SqlType::Double) => self.coerce(side, &SqlType::Double),
             // It gives the same answers, without arithmetic on long numbers for each row.
             (SqlType::Decimal { .. }, SqlType::Int | SqlType::BigInt)
                 if side.constant().is_some_and(is_exact_double) =>

@@ -3,7 +3,7 @@
 use super::Outcome;
 use super::cast::to_number;
 use crate::ast::Arithmetic;
-use crate::{Decimal, EvalError, Value};
+use crate::{Decimal, EvalError, MAX_PRECISION, Value};
 
 fn by_zero() -> EvalError {
     EvalError::new("Division by zero.")
@@ -49,22 +49,51 @@ pub(crate) fn decimals(op: Arithmetic, left: &Value, right: &Value, precision: u
     result.fit(precision, scale).map(Value::Decimal)
 }
 
-/// For values without a schema. JSON does not tell 3 from 3.0, so results do not depend on that either:
-/// a division and an integer that would wrap give a double.
+/// For values without a schema. Integers and decimals give an exact result, which never wraps around. JSON does
+/// not tell 3 from 3.0, so a division always gives a double.
 pub(crate) fn dynamic(op: Arithmetic, left: &Value, right: &Value) -> Outcome {
-    let exact = left.as_i64().zip(right.as_i64()).and_then(|(left, right)| match op {
+    if let Some(result) = exact_integers(op, left, right) {
+        return Ok(result.into());
+    }
+    if let Some(result) = exact_decimals(op, left, right) {
+        return Ok(result.into());
+    }
+    if let Some((left, right)) = left.as_f64().zip(right.as_f64()) {
+        return Ok(doubles(op, left, right).into());
+    }
+
+    match (to_number(left), to_number(right), left.as_str().zip(right.as_str())) {
+        (Ok(left), Ok(right), _) => dynamic(op, &left, &right),
+        (.., Some((left, right))) if op == Arithmetic::Add => Ok([left, right].concat().into()),
+        (Err(error), ..) | (_, Err(error), _) => Err(error),
+    }
+}
+
+#[inline]
+fn exact_integers(op: Arithmetic, left: &Value, right: &Value) -> Option<i64> {
+    let left = left.as_i64()?;
+    let right = right.as_i64()?;
+    match op {
         Arithmetic::Add => left.checked_add(right),
         Arithmetic::Subtract => left.checked_sub(right),
         Arithmetic::Multiply => left.checked_mul(right),
         Arithmetic::Divide => None,
         Arithmetic::Remainder => left.checked_rem(right),
-    });
-    match (exact, left.as_f64().zip(right.as_f64()), left.as_str().zip(right.as_str())) {
-        (Some(exact), ..) => Ok(exact.into()),
-        (_, Some((left, right)), _) => Ok(doubles(op, left, right).into()),
-        (.., Some((left, right))) if op == Arithmetic::Add => Ok([left, right].concat().into()),
-        _ => dynamic(op, &to_number(left)?, &to_number(right)?),
     }
+}
+
+/// `None` also for a result with too many digits: a product in `REDUCE` could otherwise grow without end.
+fn exact_decimals(op: Arithmetic, left: &Value, right: &Value) -> Option<Decimal> {
+    let left = left.as_exact()?;
+    let right = right.as_exact()?;
+    let result = match op {
+        Arithmetic::Add => left.plus(&right),
+        Arithmetic::Subtract => left.plus(&right.negated()),
+        Arithmetic::Multiply => left.times(&right),
+        Arithmetic::Divide => return None,
+        Arithmetic::Remainder => left.remainder(&right)?,
+    };
+    (result.precision() <= MAX_PRECISION && result.scale() < MAX_PRECISION).then_some(result)
 }
 
 pub(crate) fn negate(number: &Value) -> Value {

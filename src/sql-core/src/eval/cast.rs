@@ -7,7 +7,7 @@ use crate::error::excerpt;
 use crate::function::decode_base64;
 use crate::time::{DAY, iso};
 use crate::value::to_json;
-use crate::{Decimal, EvalError, Field, SqlType, Value, time_literal};
+use crate::{Decimal, EvalError, Field, Rounding, SqlType, Value, time_literal};
 
 /// Whether `CAST` accepts the two types.
 pub(crate) fn can_cast(from: &SqlType, to: &SqlType) -> bool {
@@ -44,10 +44,9 @@ pub(crate) fn member<'a>(entries: &'a BTreeMap<Value, Value>, name: &Value) -> O
 pub(crate) fn to_number(value: &Value) -> Outcome {
     match value {
         Value::Int(_) | Value::BigInt(_) | Value::Double(_) | Value::Decimal(_) => Ok(value.clone()),
-        Value::String(text) => match text.trim().parse() {
-            Ok(whole) => Ok(Value::BigInt(whole)),
-            Err(_) => cast(value, &SqlType::String, &SqlType::Double),
-        },
+        Value::String(text) => value
+            .number_in_text()
+            .ok_or_else(|| EvalError::new(format!("Cannot read {} as a number.", excerpt(text)))),
         _ => {
             Err(EvalError::new(format!("A value of type {} is not a number.", value.own_type().base_name())))
         }
@@ -82,6 +81,7 @@ pub(crate) fn convert(value: &Value, from: &SqlType, to: &SqlType, is_exact: boo
             }
             None => None,
         },
+        (_, SqlType::Int | SqlType::BigInt) if *from == SqlType::Any => untyped_integer(value, to),
         (Value::String(text), _) => parse(text.trim(), to, is_exact),
         _ => scalar(value, to),
     };
@@ -91,6 +91,16 @@ pub(crate) fn convert(value: &Value, from: &SqlType, to: &SqlType, is_exact: boo
             .map_or_else(|| format!("a value of type {}", value.own_type().base_name()), excerpt);
         EvalError::new(format!("Cannot read {what} as {to}."))
     })
+}
+
+/// The whole part of a value without a schema. If that is too large for the type, it does not wrap around.
+fn untyped_integer(value: &Value, to: &SqlType) -> Option<Value> {
+    let whole = match to_number(value).ok()? {
+        Value::Int(whole) => i64::from(whole),
+        Value::BigInt(whole) => whole,
+        other => i64::try_from(decimal(&other)?.rescale(0, Rounding::Down).unscaled()).ok()?,
+    };
+    if *to == SqlType::Int { whole.try_into().ok().map(Value::Int) } else { Some(Value::BigInt(whole)) }
 }
 
 fn decimal(value: &Value) -> Option<Decimal> {

@@ -18,8 +18,29 @@ fn order_of_kinds(left: &Value, right: &Value) -> Option<Ordering> {
         _ => None,
     };
     read_as(left, right)
-        .map(|left| left.cmp(right))
-        .or_else(|| read_as(right, left).map(|right| left.cmp(&right)))
+        .map(|left| order_of_one_kind(&left, right))
+        .or_else(|| read_as(right, left).map(|right| order_of_one_kind(left, &right)))
+}
+
+/// A decimal meets a double as a double, so that `1.1` equals `1.1e0`. Where both types are known, binding has
+/// converted it already.
+#[inline]
+fn order_of_one_kind(left: &Value, right: &Value) -> Ordering {
+    match (left, right) {
+        (Value::Decimal(left), Value::Double(_)) => Value::Double(left.to_f64()).cmp(right),
+        (Value::Double(_), Value::Decimal(right)) => left.cmp(&Value::Double(right.to_f64())),
+        _ => left.cmp(right),
+    }
+}
+
+/// As [`holds`], where two strings that both hold a number are compared as numbers.
+pub(crate) fn holds_untyped(op: Comparison, left: &Value, right: &Value) -> bool {
+    if let Some(right) = right.number_in_text()
+        && let Some(left) = left.number_in_text()
+    {
+        return holds(op, &left, &right);
+    }
+    holds(op, left, right)
 }
 
 #[inline]
@@ -30,7 +51,11 @@ pub(super) fn holds(op: Comparison, left: &Value, right: &Value) -> bool {
         return matches!(op, Comparison::Distinct | Comparison::NotDistinct)
             && (left == right) == (op == Comparison::NotDistinct);
     }
-    let order = if left.rank() == right.rank() { Some(left.cmp(right)) } else { order_of_kinds(left, right) };
+    let order = if left.rank() == right.rank() {
+        Some(order_of_one_kind(left, right))
+    } else {
+        order_of_kinds(left, right)
+    };
     match op {
         Comparison::Equal | Comparison::NotDistinct => order.is_some_and(Ordering::is_eq),
         Comparison::NotEqual | Comparison::Distinct => order.is_none_or(Ordering::is_ne),

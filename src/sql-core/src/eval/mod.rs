@@ -2,7 +2,7 @@
 
 pub(crate) mod arithmetic;
 pub(crate) mod cast;
-mod compare;
+pub(crate) mod compare;
 pub(crate) mod like;
 mod node;
 mod work;

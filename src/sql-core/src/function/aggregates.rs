@@ -2,6 +2,7 @@
 
 use crate::aggregate::{Collect, Fold};
 use crate::bind::Call;
+use crate::value::order_of;
 use crate::{SqlError, SqlType, Value};
 
 /// The most values that `TOPK` and `…_BY_OFFSET` keep. Adding a row takes time in proportion.
@@ -31,9 +32,10 @@ catalogue! { "AGGREGATE":
     SUM ["(N) -> N"] "The sum of the values; 0 if there are none." Aggregate(|_| Ok(Fold::Sum));
     SUM_LIST ["(ARRAY<N>) -> N"] "The sum of the elements of all arrays." Aggregate(|_| Ok(Fold::Sum));
     TOPK ["(C, INT) -> ARRAY<C>", "(C, ANY..., INT) -> ARRAY<STRUCT>"]
-        "The k greatest values; with further columns, as structs of sort_col, col0 and so on." Aggregate(top);
+        "The k greatest values; with further columns, as structs of sort_col, col0 and so on."
+        Aggregate(|call| top(call, false));
     TOPKDISTINCT ["(C, INT) -> ARRAY<C>"] "The k greatest different values."
-        Aggregate(|call| Ok(Fold::Collect(Collect::Top { count: count(call)?, is_distinct: true })));
+        Aggregate(|call| top(call, true));
 }
 
 fn count(call: &mut Call) -> Result<usize, SqlError> {
@@ -50,7 +52,7 @@ fn by_offset(call: &mut Call, is_latest: bool) -> Result<Fold, SqlError> {
     Ok(Fold::Collect(Collect::ByOffset { is_latest, count, ignores_nulls }))
 }
 
-fn top(call: &mut Call) -> Result<Fold, SqlError> {
+fn top(call: &mut Call, is_distinct: bool) -> Result<Fold, SqlError> {
     let count = count(call)?;
     if call.arguments.len() > 1 {
         let name = |index: usize| {
@@ -59,5 +61,5 @@ fn top(call: &mut Call) -> Result<Fold, SqlError> {
         let fields = (0..call.arguments.len()).map(|index| (name(index), call.ty(index).clone()));
         call.result = SqlType::array(SqlType::structure(fields));
     }
-    Ok(Fold::Collect(Collect::Top { count, is_distinct: false }))
+    Ok(Fold::Collect(Collect::Top { count, is_distinct, order: order_of(call.ty(0)) }))
 }

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::eval::{Args, Outcome};
-use crate::value::check_size;
+use super::math::{greatest, least};
+use crate::eval::{Args, Outcome, kernel};
+use crate::value::{Order, check_size, order_of};
 use crate::{EvalError, Value};
 
 catalogue! { "ARRAY":
@@ -20,12 +21,22 @@ catalogue! { "ARRAY":
         Nullable(join);
     ARRAY_LENGTH ["(ARRAY<T>) -> INT"] "The number of elements." Strict(|a| Ok(Value::Int(a.array(0).len() as i32)));
     ARRAY_MAX ["(ARRAY<C>) -> C"] "The greatest element."
-        Strict(|a| Ok(a.array(0).iter().filter(|each| !each.is_null()).max().cloned().unwrap_or_default()));
+        Prepare(|call| {
+            let order = order_of(&call.result);
+            Ok(kernel(move |a| Ok(greatest(a.array(0).iter(), order))))
+        });
     ARRAY_MIN ["(ARRAY<C>) -> C"] "The least element."
-        Strict(|a| Ok(a.array(0).iter().min().cloned().unwrap_or_default()));
+        Prepare(|call| {
+            let order = order_of(&call.result);
+            Ok(kernel(move |a| Ok(least(a.array(0).iter(), order))))
+        });
     ARRAY_REMOVE ["(ARRAY<T>, T) -> ARRAY<T>"] "The array without the elements that equal the value."
         Nullable(remove);
-    ARRAY_SORT ["(ARRAY<C>, STRING?) -> ARRAY<C>"] "The array in ASC or DESC order, with NULLs last." Strict(sort);
+    ARRAY_SORT ["(ARRAY<C>, STRING?) -> ARRAY<C>"] "The array in ASC or DESC order, with NULLs last."
+        Prepare(|call| {
+            let order = order_of(call.result.parts().1);
+            Ok(kernel(move |a| sort(a, order)))
+        });
     ARRAY_UNION ["(ARRAY<T>, ARRAY<T>) -> ARRAY<T>"] "The different elements of both arrays."
         Strict(|a| Ok(distinct(a.array(0).iter().chain(a.array(1)))));
     GENERATE_SERIES ["(BIGINT, BIGINT, INT?) -> ARRAY<BIGINT>", "(INT, INT, INT?) -> ARRAY<INT>"]
@@ -59,12 +70,12 @@ fn join(a: &Args<'_>) -> Outcome {
     Ok(a.get(0).as_array().map(|all| Vec::from_iter(all.iter().map(Value::to_string)).join(delimiter)).into())
 }
 
-fn sort(a: &Args<'_>) -> Outcome {
+fn sort(a: &Args<'_>, order: Order) -> Outcome {
     let mut elements = a.array(0).to_vec();
     match if a.len() == 1 { "ASC".to_owned() } else { a.text(1).to_ascii_uppercase() }.as_str() {
-        "ASC" | "ASCENDING" => elements.sort(),
+        "ASC" | "ASCENDING" => elements.sort_by(order),
         "DESC" | "DESCENDING" => {
-            elements.sort_by(|x, y| x.is_null().cmp(&y.is_null()).then_with(|| y.cmp(x)))
+            elements.sort_by(|x, y| x.is_null().cmp(&y.is_null()).then_with(|| order(y, x)))
         }
         _ => return Ok(Value::Null),
     }

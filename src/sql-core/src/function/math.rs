@@ -3,6 +3,7 @@
 use crate::bind::Call;
 use crate::eval::arithmetic::negate;
 use crate::eval::{Args, Kernel, Outcome, kernel};
+use crate::value::{Order, order_of};
 use crate::{Decimal, EvalError, Rounding, SqlType, Value};
 
 catalogue! { "MATHEMATICAL":
@@ -24,9 +25,15 @@ catalogue! { "MATHEMATICAL":
     GEO_DISTANCE ["(DOUBLE, DOUBLE, DOUBLE, DOUBLE, STRING?) -> DOUBLE"]
         "The distance between two pairs of latitude and longitude, in KM or MILES." Nullable(geo_distance);
     GREATEST ["(C, C...) -> C"] "The greatest argument that is not NULL."
-        Nullable(|a| Ok(a.starting_at(0).filter(|each| !each.is_null()).max().cloned().unwrap_or_default()));
+        PrepareNullable(|call| {
+            let order = order_of(&call.result);
+            Ok(kernel(move |a| Ok(greatest(a.starting_at(0), order))))
+        });
     LEAST ["(C, C...) -> C"] "The least argument that is not NULL."
-        Nullable(|a| Ok(a.starting_at(0).min().cloned().unwrap_or_default()));
+        PrepareNullable(|call| {
+            let order = order_of(&call.result);
+            Ok(kernel(move |a| Ok(least(a.starting_at(0), order))))
+        });
     LN ["(DOUBLE) -> DOUBLE"] "The natural logarithm." Strict(log);
     LOG ["(DOUBLE, DOUBLE?) -> DOUBLE"] "The natural logarithm; with two arguments, the first is the base." Strict(log);
     PI ["() -> DOUBLE"] "The number pi." Strict(|_| Ok(std::f64::consts::PI.into()));
@@ -50,6 +57,17 @@ catalogue! { "MATHEMATICAL":
         "(DOUBLE) -> BIGINT", "(INT) -> BIGINT", "(BIGINT) -> BIGINT", "(DOUBLE, INT) -> DOUBLE",
         "(DECIMAL, INT?) -> DECIMAL"
     ] "Cuts off the digits after a number of places." Prepare(|call| Ok(round(call, Rounding::Down)));
+}
+
+/// The greatest of `values` that is not NULL.
+pub(super) fn greatest<'a>(values: impl Iterator<Item = &'a Value>, order: Order) -> Value {
+    let known = values.filter(|value| !value.is_null());
+    known.max_by(|left, right| order(left, right)).cloned().unwrap_or_default()
+}
+
+/// The least of `values`. NULL comes last in every order.
+pub(super) fn least<'a>(values: impl Iterator<Item = &'a Value>, order: Order) -> Value {
+    values.min_by(|left, right| order(left, right)).cloned().unwrap_or_default()
 }
 
 fn abs(a: &Args<'_>) -> Outcome {
@@ -85,7 +103,23 @@ fn log(a: &Args<'_>) -> Outcome {
     }))
 }
 
+/// Rounds a number without a schema. A decimal has no more digits after the point than were asked for.
+fn round_untyped(number: &Value, places: i64, rounding: Rounding) -> Outcome {
+    let exact = number.as_exact().or_else(|| Decimal::from_f64(number.as_f64()?));
+    let exact = exact.ok_or_else(|| EvalError::new("Cannot round NaN or infinity."))?;
+    let scale = places.clamp(0, i64::from(exact.scale())) as u32;
+    let rounded = exact.round(places, rounding).rescale(scale, rounding);
+
+    Ok(match i64::try_from(rounded.unscaled()) {
+        Ok(whole) if scale == 0 => Value::BigInt(whole),
+        _ => Value::Decimal(rounded),
+    })
+}
+
 fn round(call: &mut Call, rounding: Rounding) -> Kernel {
+    if call.result == SqlType::Any {
+        return kernel(move |a| round_untyped(a.get(0), if a.len() == 1 { 0 } else { a.int(1) }, rounding));
+    }
     if let (SqlType::Decimal { precision, scale }, 1) = (&call.result, call.arguments.len()) {
         call.result = SqlType::Decimal { precision: precision.saturating_sub(*scale).max(1), scale: 0 };
     }

@@ -84,6 +84,10 @@ impl Decimal {
 
     /// Reads `-12.50` or `1.2e3`; `None` for other text, and for more than [`MAX_PRECISION`] digits.
     pub fn parse(text: &str) -> Option<Self> {
+        if let Some(short) = Self::parse_short(text) {
+            return Some(short);
+        }
+
         let (number, exponent) = match text.split_once(['e', 'E']) {
             Some((number, exponent)) => (number, i64::from(exponent.parse::<i32>().ok()?)),
             None => (text, 0),
@@ -97,6 +101,25 @@ impl Decimal {
         }
         let magnitude = BigInt::parse_bytes(digits.as_bytes(), 10)? * power_of_ten((-scale).max(0) as u32);
         Some(Self::new(if number.starts_with('-') { -magnitude } else { magnitude }, scale.max(0) as u32))
+    }
+
+    /// The common case of [`Decimal::parse`], which a scan meets in every record: a point, and digits that fit 64 bits.
+    fn parse_short(text: &str) -> Option<Self> {
+        let unsigned = text.strip_prefix('-').unwrap_or(text);
+        let (whole, fraction) = unsigned.split_once('.')?;
+        if !(1..=18).contains(&(whole.len() + fraction.len())) {
+            return None;
+        }
+
+        let mut magnitude = 0i64;
+        for digit in whole.bytes().chain(fraction.bytes()) {
+            if !digit.is_ascii_digit() {
+                return None;
+            }
+            magnitude = magnitude * 10 + i64::from(digit - b'0');
+        }
+        let unscaled = if text.starts_with('-') { -magnitude } else { magnitude };
+        Some(Self::new(unscaled.into(), fraction.len() as u32))
     }
 
     /// Reads the unscaled number in two's complement, as Avro and Connect store it; `None` if it is far too long.
@@ -191,6 +214,12 @@ impl Decimal {
         Self::new(unscaled, scale)
     }
 
+    /// The number in units of 10^-18, if it is short. Such numbers are compared without allocating.
+    fn in_small_units(&self) -> Option<i128> {
+        let unscaled = i64::try_from(&*self.unscaled).ok()?;
+        Some(i128::from(unscaled) * i128::from(10i64.pow(18u32.checked_sub(self.scale)?)))
+    }
+
     fn aligned<T>(&self, other: &Self, combine: impl FnOnce(&BigInt, &BigInt, u32) -> T) -> T {
         let scale = self.scale.max(other.scale);
         let (left, right) = (self.rescale(scale, Rounding::Down), other.rescale(scale, Rounding::Down));
@@ -231,6 +260,9 @@ impl Decimal {
 
 impl Ord for Decimal {
     fn cmp(&self, other: &Self) -> Ordering {
+        if let Some((left, right)) = self.in_small_units().zip(other.in_small_units()) {
+            return left.cmp(&right);
+        }
         self.aligned(other, |left, right, _| left.cmp(right))
     }
 }

@@ -4,6 +4,7 @@ mod codec;
 mod decimal;
 mod order;
 mod text;
+mod untyped;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,6 +13,7 @@ use bytes::Bytes;
 pub use decimal::{Decimal, Rounding};
 pub use text::format_double;
 pub(crate) use text::{to_json, write_json_string};
+pub(crate) use untyped::{Order, order_of};
 
 use crate::{EvalError, SqlType};
 

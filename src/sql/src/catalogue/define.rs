@@ -183,6 +183,7 @@ pub fn declared(create: &CreateSource, text: &str, properties: &Properties) -> R
         options: with.options()?,
         is_read_only: create.read_only,
         is_topic: false,
+        whole_value: None,
         statement: text.to_owned(),
     })
 }
@@ -213,6 +214,7 @@ pub fn derived(create: &CreateAs, plan: &Plan, text: &str, properties: &Properti
         options: with.options()?,
         is_read_only: false,
         is_topic: false,
+        whole_value: None,
         statement: text.to_owned(),
     };
     source.check().map(|()| source)

@@ -85,6 +85,8 @@ pub struct Source {
     pub is_read_only: bool,
     /// It is a topic without a definition, whose columns match names in any case.
     pub is_topic: bool,
+    /// For such a topic: the slot of `ROWVAL`, if that is the whole value and not a field of it.
+    pub whole_value: Option<usize>,
     pub statement: String,
 }
 

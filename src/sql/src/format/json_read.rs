@@ -349,7 +349,8 @@ fn number(word: &[u8], ty: &SqlType) -> Option<Value> {
     let text = str::from_utf8(word).ok()?;
     match (text.parse(), ty) {
         (Ok(number), _) => whole(number, ty),
-        (_, SqlType::Double | SqlType::Any) => text.parse().ok().map(Value::Double),
+        (_, SqlType::Any) => Value::parse_number(text),
+        (_, SqlType::Double) => text.parse().ok().map(Value::Double),
         (_, SqlType::Decimal { .. }) => decimal(&Decimal::parse(text)?, ty),
         // as in ksqlDB, a fraction is cut off
         _ => whole(text.parse().ok().filter(|number: &f64| number.abs() < 9e15)? as i64, ty),

@@ -8,11 +8,13 @@ pub mod json_write;
 mod plain;
 mod protobuf;
 mod reader;
+mod topic_reader;
 mod writer;
 
 use milena_schema::Schema;
 use milena_sql_core::{Field, SqlType};
 pub use reader::{KnownSchemas, Reader, Unread, as_text};
+pub use topic_reader::{TopicReader, schema_id};
 pub use writer::Writer;
 
 use crate::error::{Error, Result, refuse};

@@ -155,7 +155,7 @@ impl Reader {
 }
 
 /// Text as it is; numbers and records with a schema as what they hold.
-fn untyped(bytes: &[u8], known: &KnownSchemas) -> Result<Value, Unread> {
+pub(super) fn untyped(bytes: &[u8], known: &KnownSchemas) -> Result<Value, Unread> {
     Ok(match as_text(bytes, known)? {
         ("KAFKA_STRING" | "JSON" | "BYTES", text) => Value::string(text),
         (_, json) => Parser::new(json.as_bytes(), false).value(&milena_sql_core::SqlType::Any)?,

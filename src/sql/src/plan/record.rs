@@ -7,10 +7,10 @@ use milena_client::{Header, Record};
 use milena_sql_core::ast::ColumnRole;
 use milena_sql_core::{TimePattern, Value};
 
-use super::Row;
+use super::{Problems, Row};
 use crate::catalogue::{KeyWindow, Source};
 use crate::error::Result;
-use crate::format::{KnownSchemas, Reader, Unread, Writer};
+use crate::format::{KnownSchemas, Reader, TopicReader, Unread, Writer};
 
 /// A record that is not parsed yet.
 #[derive(Clone, Copy)]
@@ -45,6 +45,9 @@ fn time_of(row: &[Value], (slot, pattern): &(usize, Option<TimePattern>)) -> Res
 pub struct RowReader {
     key: Reader,
     value: Reader,
+    /// For a topic without a definition, it replaces `key` and `value`.
+    topic: Option<TopicReader>,
+    problems: Option<Problems>,
     window: Option<KeyWindow>,
     /// The slot of each header column, and its key unless it has all headers.
     headers: Vec<(usize, Option<String>)>,
@@ -69,12 +72,19 @@ impl RowReader {
         Ok(RowReader {
             key: Reader::new(&source.key_part(), slots(ColumnRole::Key))?,
             value: Reader::new(&source.value_part(), slots(ColumnRole::Value))?,
+            topic: source.is_topic.then(|| TopicReader::new(source, |slot| is_wanted(&slot))),
+            problems: None,
             window: source.window,
             headers: headers.collect(),
             width: source.width(),
             wanted: (3..source.width()).filter(is_wanted).collect(),
             timestamp,
         })
+    }
+
+    /// Tells `problems` of the records that give a row although they do not parse.
+    pub fn reporting_to(self, problems: &Problems) -> RowReader {
+        RowReader { problems: Some(problems.clone()), ..self }
     }
 
     /// Fills `row`, which is empty or from an earlier call. Returns whether the record has a value.
@@ -87,6 +97,18 @@ impl RowReader {
         row[0] = Value::BigInt(record.timestamp);
         row[1] = Value::Int(record.partition);
         row[2] = Value::BigInt(record.offset);
+        if let Some(topic) = &self.topic {
+            let Some(value) = record.value else { return Ok(false) };
+            if let Some(why) = topic.read(record.key, value, record.headers, known, row)?
+                && let Some(problems) = &self.problems
+            {
+                problems.report(format_args!(
+                    "{}-{} offset {} does not parse, so its fields are NULL (ROWVAL shows it): {why}",
+                    topic.name, record.partition, record.offset
+                ));
+            }
+            return Ok(true);
+        }
         if let Some(mut key) = record.key {
             if let Some(window) = self.window {
                 let (inner, bounds) =

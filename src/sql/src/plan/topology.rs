@@ -103,6 +103,7 @@ impl Parts {
     fn read(&self, builder: &Builder, index: usize, known: &KnownSchemas) -> Result<Flow> {
         let Input { source, rekey, .. } = &self.plan.inputs[index];
         let (reader, name) = (RowReader::new(source, None)?, format!("Source-{index}"));
+        let reader = reader.reporting_to(&self.around.problems);
         let mut records = builder.stream(source.topic.as_str(), Serde::bytes(), Serde::bytes());
         if source.timestamp.is_some() && !self.plan.joins.is_empty() {
             // a task takes the records of its inputs in the order of this time
@@ -255,6 +256,19 @@ impl Parts {
     fn group(&self, flow: Flow, grouping: &Grouping) -> Result<Stream<Bytes, Row>> {
         let key = self.key_of(&Rekey { exprs: grouping.keys.clone(), codec: KeyCodec::Internal })?;
         let grouped = match flow {
+            Flow::Stream(stream) if self.plan.inputs[0].source.is_topic => {
+                let exprs = grouping.keys.clone();
+                let around = self.around.clone();
+                // As in a scan of the topic, NULL forms a group, and 2.5 is in the group of 2.50.
+                let group_key = move |row: &Row| {
+                    let mut key = Vec::new();
+                    for value in around.problems.eval_all(&exprs, row, &around.services.env()) {
+                        value.encode_key(&mut key);
+                    }
+                    Bytes::from(key)
+                };
+                stream.select_key(move |_, row| row.map(&group_key)).group_by_key()
+            }
             Flow::Stream(stream) if grouping.keeps_key => stream.group_by_key(),
             Flow::Stream(stream) => stream.select_key(move |_, row| key(row?)).group_by_key(),
             Flow::Table(table) => {

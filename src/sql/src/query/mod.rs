@@ -2,6 +2,7 @@
 //! dropping their future cancels them.
 
 mod bounds;
+mod fields;
 mod follow;
 mod scan;
 mod scanner;
@@ -111,6 +112,7 @@ pub async fn plan(cluster: &Cluster, catalogue: &Catalogue, query: &Query) -> Re
     // the error for an unknown name suggests others
     let catalogue = &permissions::visible(&cluster.caller, catalogue).await?;
     if !query.joins.is_empty() {
+        topic::require_declared(query, cluster.topics().await?.keys(), catalogue)?;
         return Ok((catalogue.plan(query, purpose)?, Vec::new()));
     }
     let topic = topic::find(&query.from.name, cluster.topics().await?.keys(), catalogue)?;

@@ -13,14 +13,15 @@ use milena_client::{
 use milena_runtime::Lane;
 use milena_runtime::sync::mpsc;
 use milena_sql_core::Scope;
-use milena_sql_core::ast::{Query, SourceKind};
+use milena_sql_core::ast::{Query, SelectItem, SourceKind};
 
 use milena_types::ErrorCode;
 
 use super::scanner::Scanner;
 use super::tables::Tables;
-use super::{Bounds, Event, RECORDS_PER_TURN, Run, next_turn};
+use super::{Bounds, Event, RECORDS_PER_TURN, Run, fields, next_turn};
 use crate::error::{Result, refuse};
+use crate::format::schema_id;
 use crate::plan::Plan;
 use crate::services::{Services, learn_schema};
 
@@ -197,6 +198,10 @@ impl Run<'_> {
             Some(key) => record.key.as_ref().is_some_and(|own| own.starts_with(key)),
             None => source.kind == SourceKind::Table || bounds.time.contains(&record.timestamp.get()),
         };
+        let selects_all_fields = source.is_topic
+            && source.value.format.in_registry().is_some()
+            && query.select.iter().any(|item| matches!(item, SelectItem::All { .. }));
+        let mut left_out = BTreeSet::new();
         while !scanner.is_complete()
             && let Some(chunk) = chunks.recv().await.transpose()?
         {
@@ -206,6 +211,14 @@ impl Run<'_> {
                 }
                 while let Some(id) = scanner.feed(chunk.partition, record)? {
                     learn_schema(&**self.cluster, id, &mut scanner.known).await?;
+                    let of_value =
+                        record.value.as_deref().and_then(|value| schema_id(value, &record.headers));
+                    if selects_all_fields && of_value.is_some_and(|(own, _)| own == id) {
+                        let schema = scanner.known.get(&id).and_then(|found| found.as_ref().ok());
+                        left_out.extend(
+                            schema.map(|schema| fields::missing_from(&source, schema)).unwrap_or_default(),
+                        );
+                    }
                 }
                 if scanner.is_complete() {
                     break;
@@ -226,6 +239,12 @@ impl Run<'_> {
             let name = &source.columns[slot - source.first_slot()].name;
             self.send(Event::Warning(format!("No record that was read has a value for the field {name}.")))
                 .await;
+        }
+        if !left_out.is_empty() {
+            let names = Vec::from_iter(left_out).join(", ");
+            let warning =
+                format!("Records outside the sample have fields that * leaves out: {names}. Name them.");
+            self.send(Event::Warning(warning)).await;
         }
         self.send_problems(&scanner.problems).await;
         Ok(())

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use milena_client::Record;
 use milena_schema::SchemaId;
 use milena_sql_core::ast::{ColumnRole, SourceKind, WindowKind};
-use milena_sql_core::{Env, Value};
+use milena_sql_core::{Env, SqlType, Value};
 use milena_streams::WINDOWS_PER_RECORD_MAX;
 
 use crate::error::{Result, refuse};
@@ -61,10 +61,12 @@ pub struct Scanner {
 
 impl Scanner {
     pub fn new(plan: Arc<Plan>, limits: Limits, env: Env, problems: Problems) -> Result<Scanner> {
-        let (source, mut wanted) = (&plan.inputs[0].source, plan.wanted());
+        let source = &plan.inputs[0].source;
         let table_key = Vec::from_iter((3..source.first_slot()).chain(source.slots(ColumnRole::Key)));
         let table_key = Some(table_key).filter(|_| source.kind == SourceKind::Table);
-        wanted.extend(table_key.iter().flatten());
+        // Which records give a row must not depend on the columns that a query names. Those of a topic always do. A
+        // stream or table skips a record if any of its columns does not parse, as in a persistent query.
+        let wanted = source.is_topic.then(|| plan.wanted());
         if let Some(window) = plan.grouping.as_ref().and_then(|grouping| grouping.window)
             && let WindowKind::Hopping { size_ms, advance_ms } = window.kind
             && size_ms / advance_ms > WINDOWS_PER_RECORD_MAX
@@ -72,7 +74,7 @@ impl Scanner {
             refuse!(window.at; "A record can fall in at most {WINDOWS_PER_RECORD_MAX} windows.");
         }
         Ok(Scanner {
-            reader: RowReader::new(source, Some(&wanted))?,
+            reader: RowReader::new(source, wanted.as_ref())?.reporting_to(&problems),
             limits,
             env,
             known: KnownSchemas::new(),
@@ -215,7 +217,10 @@ impl Scanner {
         if self.plan.order_by.is_empty() {
             return self.emit(selected);
         }
-        let sorts = self.plan.order_by.iter().map(|sort| self.problems.eval(&sort.expr, row, &self.env));
+        let sorts = self.plan.order_by.iter().map(|sort| {
+            let value = self.problems.eval(&sort.expr, row, &self.env);
+            if *sort.expr.ty() == SqlType::Any { value.number_in_text().unwrap_or(value) } else { value }
+        });
         let entry = Row::from_iter(sorts.chain(selected));
         self.held[2] += size(&entry);
         self.unsorted.push(entry);

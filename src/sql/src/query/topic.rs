@@ -1,19 +1,17 @@
 //! The columns of a topic that no statement has defined, from a sample of its records.
 
-use std::collections::BTreeSet;
-
-use milena_client::registry::RecordPart;
 use milena_client::{Record, TopicName};
 use milena_sql_core::ast::{ColumnRole, Name, Query, SelectItem, SourceKind};
 use milena_sql_core::{SqlError, SqlType, closest};
 
+use super::fields::{Sampled, sampled_fields};
 use crate::catalogue::{Catalogue, PSEUDO_COLUMNS, Source, SourceColumn};
 use crate::error::{Result, refuse};
-use crate::format::json_read::Parser;
-use crate::format::{Encoding, Format, infer};
+use crate::format::{Encoding, Format};
+use crate::permissions::inputs;
 use crate::services::Services;
 
-const SAMPLED_COLUMNS_MAX: usize = 1000;
+const WHOLE_VALUE: &str = "ROWVAL";
 
 /// The topic with exactly this name, or else the only one that differs in case.
 pub fn find<'a>(
@@ -41,60 +39,19 @@ pub fn find<'a>(
     }
 }
 
-/// The names of the fields, in the order in which they first occur. `None` if the values are not mostly JSON objects.
-fn json_fields(values: &[&[u8]]) -> Option<Vec<String>> {
-    let (mut names, mut seen, mut objects) = (Vec::new(), BTreeSet::new(), 0);
-    for value in values {
-        let (mut parser, mut own) = (Parser::new(value, false), Vec::new());
-        let parsed = parser.object(|parser, name| {
-            own.push(String::from_utf8_lossy(name).into_owned());
-            parser.skip()
-        });
-        if parsed.is_ok() {
-            objects += 1;
-            // names that differ in case are one column, unless a record has both
-            let mut in_record = BTreeSet::new();
-            for name in own.into_iter().take(SAMPLED_COLUMNS_MAX) {
-                let (is_new, is_second) =
-                    (seen.insert(name.to_ascii_uppercase()), !in_record.insert(name.to_ascii_uppercase()));
-                if names.len() < SAMPLED_COLUMNS_MAX && (is_new || is_second && !names.contains(&name)) {
-                    names.push(name);
-                }
-            }
+/// Fails if `query` reads one of `topics` without a definition, which only a plain `SELECT` can.
+pub fn require_declared<'a>(
+    query: &Query,
+    topics: impl Iterator<Item = &'a TopicName> + Clone,
+    catalogue: &Catalogue,
+) -> Result<()> {
+    for name in inputs(query).filter(|name| !catalogue.sources.contains_key(&name.text)) {
+        if let Ok(topic) = find(name, topics.clone(), catalogue) {
+            refuse!(name.at; "{topic} is a topic, but joins and persistent queries read only streams and tables. \
+                Declare its columns first: CREATE STREAM {} (...) WITH (kafka_topic='{topic}', value_format=...).", name);
         }
     }
-    (objects * 2 >= values.len()).then_some(names)
-}
-
-/// The format and the columns of the values.
-async fn value_columns(
-    services: &dyn Services,
-    sample: &[Record],
-) -> Result<(Format, Vec<(String, SqlType)>)> {
-    let untyped = |names: Vec<String>| names.into_iter().map(|name| (name, SqlType::Any)).collect();
-    let values = Vec::from_iter(sample.iter().filter_map(|record| record.value.as_deref()));
-    let ids =
-        sample.iter().filter_map(|it| Some(RecordPart::Value.split(it.value.as_deref()?, &it.headers)?.0));
-    let ids = Vec::from_iter(ids.filter(|id| *id != milena_schema::SchemaId::Id(0)));
-    // ids grow, so the highest is probably the latest version
-    if let Some(id) = ids.iter().max().filter(|_| ids.len() * 2 > values.len()) {
-        let schema = services.schema(*id).await?;
-        match infer(&schema, None, true) {
-            Ok(SqlType::Struct(fields)) => {
-                return Ok((
-                    Format::of_schema(&schema),
-                    fields.iter().map(|it| (it.name.clone(), it.ty.clone())).collect(),
-                ));
-            }
-            Err(_) => {
-                return Ok((Format::of_schema(&schema), untyped(schema.field_names().into_iter().collect())));
-            }
-            Ok(_) => {}
-        }
-    } else if let Some(names) = json_fields(&values) {
-        return Ok((Format::Json, untyped(names)));
-    }
-    Ok((Format::None, untyped(vec!["ROWVAL".to_owned()])))
+    Ok(())
 }
 
 /// The names of columns that `query` reads, except for those that its select list defines.
@@ -119,7 +76,7 @@ pub async fn define(
     sample: &[Record],
     query: &Query,
 ) -> Result<(Source, Vec<usize>)> {
-    let (format, mut fields) = value_columns(services, sample).await?;
+    let Sampled { format, mut fields } = sampled_fields(services, sample).await?;
     let is_pseudo =
         |name: &str| PSEUDO_COLUMNS[..3].iter().chain(&["ROWKEY"]).any(|it| it.eq_ignore_ascii_case(name));
     fields.retain(|(name, _)| !is_pseudo(name));
@@ -127,9 +84,19 @@ pub async fn define(
     let has_key =
         sample.iter().any(|record| record.key.is_some()) || names.iter().any(|name| name.text == "ROWKEY");
     let (first, mut unsampled) = (3 + usize::from(has_key), Vec::new());
+
+    // A field that is really called ROWVAL keeps its name.
+    let is_whole = |name: &str| name.eq_ignore_ascii_case(WHOLE_VALUE);
+    let wants_whole = format == Format::None || names.iter().any(|name| is_whole(&name.text));
+    let mut whole_value = None;
+    if wants_whole && !fields.iter().any(|(field, _)| is_whole(field)) {
+        whole_value = Some(first + fields.len());
+        fields.push((WHOLE_VALUE.to_owned(), SqlType::Any));
+    }
+
     for name in names
         .into_iter()
-        .filter(|name| format == Format::Json && !PSEUDO_COLUMNS.contains(&name.text.as_str()))
+        .filter(|name| format != Format::None && !PSEUDO_COLUMNS.contains(&name.text.as_str()))
     {
         if is_pseudo(&name.text) || fields.iter().any(|(field, _)| field.eq_ignore_ascii_case(&name.written))
         {
@@ -163,6 +130,7 @@ pub async fn define(
         options: Default::default(),
         is_read_only: true,
         is_topic: true,
+        whole_value,
         statement: String::new(),
     };
     Ok((source, unsampled))

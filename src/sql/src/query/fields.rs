@@ -1,0 +1,177 @@
+//! Finds the fields of a topic's values in a sample: those of all its schemas, and those of its JSON objects.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use milena_client::Record;
+use milena_schema::{Schema, SchemaId};
+use milena_sql_core::{SqlType, common_type};
+
+use crate::catalogue::Source;
+use crate::error::{Error, Result};
+use crate::format::json_read::Parser;
+use crate::format::{Format, infer, schema_id};
+use crate::services::Services;
+
+const COLUMNS_MAX: usize = 1000;
+/// Each is a request to the registry. The fields of further schemas can still be named.
+const SCHEMAS_MAX: usize = 100;
+
+/// What a sample shows of the values.
+pub struct Sampled {
+    /// That of the newest schema, or JSON if there is none. `None` if most values have no fields.
+    pub format: Format,
+    pub fields: Vec<(String, SqlType)>,
+}
+
+pub async fn sampled_fields(services: &dyn Services, sample: &[Record]) -> Result<Sampled> {
+    let mut plain = Vec::new();
+    let mut by_schema = BTreeMap::<SchemaId, Vec<_>>::new();
+    for record in sample {
+        let Some(value) = record.value.as_deref() else { continue };
+        match schema_id(value, &record.headers) {
+            Some((id, payload)) => by_schema.entry(id).or_default().push(payload),
+            None => plain.push(value),
+        }
+    }
+    let with_id: usize = by_schema.values().map(Vec::len).sum();
+    let needs_registry = with_id > plain.len();
+
+    let mut columns = Columns::default();
+    let mut format = None;
+    let mut with_fields = 0;
+    let mut first_error = None;
+
+    // Ids grow, so the newest schema probably comes first, and gives the order of the columns.
+    for (index, (id, payloads)) in by_schema.iter().rev().enumerate() {
+        if index >= SCHEMAS_MAX {
+            with_fields += payloads.len();
+            continue;
+        }
+        let schema = match services.schema(*id).await {
+            Ok(schema) => schema,
+            Err(error @ Error::Unavailable(_)) if needs_registry => return Err(error),
+            // A few values of any topic may start as a schema id does. They must not stop a query.
+            Err(Error::Unavailable(_)) => break,
+            Err(error) => {
+                first_error.get_or_insert(error);
+                continue;
+            }
+        };
+        format.get_or_insert(Format::of_schema(&schema));
+        with_fields += columns.add_records(&schema, payloads);
+    }
+    if let Some(error) = first_error.filter(|_| needs_registry && format.is_none()) {
+        return Err(error);
+    }
+
+    for value in &plain {
+        with_fields += usize::from(columns.add_json(value));
+    }
+    if with_fields * 2 < with_id + plain.len() {
+        return Ok(Sampled { format: Format::None, fields: Vec::new() });
+    }
+    Ok(Sampled { format: format.unwrap_or(Format::Json), fields: columns.fields })
+}
+
+/// The fields of `schema` that are no columns of `source`.
+pub fn missing_from(source: &Source, schema: &Schema) -> Vec<String> {
+    let Ok(SqlType::Struct(fields)) = infer(schema, None, true) else { return Vec::new() };
+    let columns = BTreeSet::from_iter(source.columns.iter().map(|column| column.name.to_ascii_uppercase()));
+    let names = fields.iter().map(|field| field.name.clone());
+    names.filter(|name| !columns.contains(&name.to_ascii_uppercase())).collect()
+}
+
+/// The fields of several kinds of records, in the order in which they first occur.
+#[derive(Default)]
+struct Columns {
+    fields: Vec<(String, SqlType)>,
+    /// The places in `fields`, by the name in upper case.
+    places: BTreeMap<String, Vec<usize>>,
+}
+
+impl Columns {
+    /// Adds the fields of values that were written with `schema`. Returns how many of the values have fields.
+    fn add_records(&mut self, schema: &Schema, payloads: &[impl AsRef<[u8]>]) -> usize {
+        // A Protobuf schema has several messages, and each value says which of them it is.
+        let mut by_message = BTreeMap::<Option<String>, Vec<&[u8]>>::new();
+        for payload in payloads {
+            let payload = payload.as_ref();
+            let message = schema.message(&mut &payload[..]).ok();
+            by_message
+                .entry(message.map(|message| message.full_name().to_owned()))
+                .or_default()
+                .push(payload);
+        }
+
+        let mut with_fields = 0;
+        for (message, payloads) in by_message {
+            if let Ok(SqlType::Struct(fields)) = infer(schema, message.as_deref(), true) {
+                self.add(fields.iter().map(|field| (field.name.clone(), field.ty.clone())));
+                with_fields += payloads.len();
+                continue;
+            }
+            // A recursive schema, or a union of record types, gives no columns. Its values show their fields.
+            for payload in payloads {
+                let Ok(json) = schema.decode(payload) else { continue };
+                with_fields += usize::from(self.add_json(json.as_bytes()));
+            }
+        }
+        with_fields
+    }
+
+    /// Adds the fields of a JSON object. Returns whether `value` is one.
+    fn add_json(&mut self, value: &[u8]) -> bool {
+        let mut names = Vec::new();
+        let parsed = Parser::new(value, false).object(|parser, name| {
+            if names.len() < COLUMNS_MAX {
+                names.push(String::from_utf8_lossy(name).into_owned());
+            }
+            parser.skip()
+        });
+
+        if parsed.is_ok() {
+            self.add(names.into_iter().map(|name| (name, SqlType::Any)));
+        }
+        parsed.is_ok()
+    }
+
+    /// Adds the fields of one record. Names that differ in case are one column, unless a record has both.
+    fn add(&mut self, fields: impl Iterator<Item = (String, SqlType)>) {
+        let mut in_record = BTreeSet::new();
+        for (name, ty) in fields {
+            let upper_case = name.to_ascii_uppercase();
+            let is_first_spelling = in_record.insert(upper_case.clone());
+            let places = self.places.get(&upper_case).map_or(&[][..], Vec::as_slice);
+            let exact = places.iter().find(|place| self.fields[**place].0 == name);
+            let place = exact.or(places.first().filter(|_| is_first_spelling)).copied();
+
+            if let Some(place) = place {
+                self.fields[place].1 = merged(&self.fields[place].1, &ty);
+            } else if self.fields.len() < COLUMNS_MAX {
+                self.places.entry(upper_case).or_default().push(self.fields.len());
+                self.fields.push((name, ty));
+            }
+        }
+    }
+}
+
+/// A type that holds the values of both without loss. With `ANY`, each value keeps its own.
+fn merged(one: &SqlType, other: &SqlType) -> SqlType {
+    let is_exact = |ty: &SqlType| ty.is_number() && *ty != SqlType::Double;
+    match (one, other) {
+        _ if one == other => one.clone(),
+        _ if is_exact(one) && is_exact(other) => common_type(one, other).unwrap_or(SqlType::Any),
+        (SqlType::Array(one), SqlType::Array(other)) => SqlType::array(merged(one, other)),
+        (SqlType::Map(key, one), SqlType::Map(other_key, other)) if key == other_key => {
+            SqlType::map((**key).clone(), merged(one, other))
+        }
+        (SqlType::Struct(one), SqlType::Struct(other)) => {
+            let mut columns = Columns::default();
+            for fields in [one, other] {
+                columns.add(fields.iter().map(|field| (field.name.clone(), field.ty.clone())));
+            }
+            SqlType::structure(columns.fields)
+        }
+        _ => SqlType::Any,
+    }
+}
