@@ -11,6 +11,7 @@
 mod access;
 mod chunks;
 mod client;
+mod deferred;
 mod http2;
 mod lines;
 mod own_hosts;
@@ -25,6 +26,7 @@ mod url;
 pub use access::Credentials;
 pub use chunks::streamed;
 pub use client::{HttpClient, HttpError};
+pub use deferred::deferred;
 pub use hyper::{Method, StatusCode, header};
 pub use lines::MoreLines;
 pub use server::{Gate, Protection, Refusal, Server, Service};

@@ -249,6 +249,7 @@ impl Port {
             Err(refusal) => Err(refusal),
         };
         let mut response = handled.unwrap_or_else(|(status, message)| self.service.refusal(status, &message));
+        response = crate::deferred::resolve(response).await;
         if response.status() == StatusCode::UNAUTHORIZED {
             response
                 .headers_mut()
