@@ -15,7 +15,7 @@ use crate::logins::{LoginError, Logins};
 use crate::{Grants, Need};
 
 /// How often the permissions of a request without an end are asked for again.
-const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
+pub(crate) const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// It does not tell which part was wrong.
 const UNAUTHORIZED: &str = "Unauthorized: the user name and password, or the token, are missing or wrong";
 

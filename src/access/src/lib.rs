@@ -3,10 +3,12 @@
 //!
 //! - [`ClusterLogin`] says how a service reaches its cluster, and gives the protection of its listeners.
 //! - [`Caller`] is the sender of one request. A service tells it what the request [`Need`]s.
+//! - [`Creators`] checks the users whose work goes on after their request.
 //! - [`Grants`] are the answers of the brokers, for rules that are pure.
 
 mod caller;
 mod cluster;
+mod creator;
 mod gate;
 mod https;
 mod logins;
@@ -14,6 +16,8 @@ mod need;
 
 pub use caller::{Caller, Denial};
 pub use cluster::{ClusterLogin, UserListener, open_address};
+pub use creator::{Creator, Creators};
 pub use https::https_settings;
+pub use milena_config::AuthorizerSettings;
 pub use milena_security::acl::Operation;
 pub use need::{Grants, Need, SubjectUse};

@@ -12,7 +12,7 @@ pub struct Need {
     /// `None`: the cluster.
     pub(crate) topic: Option<TopicName>,
     /// One of them is enough.
-    operations: Vec<Operation>,
+    pub(crate) operations: Vec<Operation>,
 }
 
 /// What a request does with a subject of the Schema Registry.

@@ -14,6 +14,7 @@
 mod catalogue;
 mod error;
 mod format;
+mod harmless;
 mod insert;
 mod log;
 mod permissions;
@@ -31,6 +32,6 @@ mod tests;
 pub use error::Error;
 pub use query::{Event, ResultColumn};
 pub use sandbox::Sandbox;
-pub use server::Server;
+pub use server::{QueriesFile, Server};
 pub use settings::{Session, Settings};
 pub use shell::{Shell, statements};

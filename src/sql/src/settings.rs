@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use milena_access::AuthorizerSettings;
 use milena_client::TopicName;
 use milena_http::Url;
 use milena_sql_core::SqlError;
@@ -11,6 +12,8 @@ use milena_streams::{Handler, StreamsConfig};
 
 use crate::error::{Error, Result, refuse};
 use crate::format::Format;
+use crate::harmless;
+use crate::server::QueriesFile;
 
 /// Keys and values. Those of Streams have no prefix here.
 pub type Properties = BTreeMap<String, String>;
@@ -66,7 +69,31 @@ pub(crate) fn check_key(key: &str) -> Result<&str> {
     Ok(plain_key(key))
 }
 
-/// The same, if the value is valid.
+/// Whether a statement may set this property although it has no effect.
+pub(crate) fn is_ignored(key: &str) -> bool {
+    check_key(key).is_err() && harmless::is_harmless(plain_key(key))
+}
+
+/// The warning for a property without effect; `None` for any other. Fails if its value asks for another behaviour.
+pub(crate) fn warning_for(key: &str, value: &str) -> Result<Option<String>> {
+    if !is_ignored(key) {
+        return Ok(None);
+    }
+    if let Some(fixed) = harmless::fixed_value(plain_key(key))
+        && !value.trim().eq_ignore_ascii_case(fixed)
+    {
+        refuse!("The property '{key}' can only be '{fixed}' here.");
+    }
+    Ok(Some(format!("The property '{key}' has no effect here.")))
+}
+
+/// A value as Streams reads it. Older scripts have other names for exactly-once processing.
+fn streams_value(value: &str) -> String {
+    let value = value.trim().to_lowercase();
+    if value == "exactly_once" || value == "exactly_once_beta" { "exactly_once_v2".to_owned() } else { value }
+}
+
+/// The plain name of a property with an effect, if the value is valid.
 pub(crate) fn check_property(key: &str, value: &str) -> Result<String> {
     let key = check_key(key)?;
     if key == DEFAULT_KEY_FORMAT || key == DEFAULT_VALUE_FORMAT {
@@ -77,7 +104,7 @@ pub(crate) fn check_property(key: &str, value: &str) -> Result<String> {
         }
     } else if !SWITCHES.contains(&key) {
         StreamsConfig::default()
-            .set(key, &value.to_lowercase())
+            .set(key, &streams_value(value))
             .map_err(|error| Error::new(error.to_string()))?;
     }
     Ok(key.to_owned())
@@ -141,13 +168,25 @@ impl Limits {
 pub struct Session {
     pub(crate) properties: Properties,
     pub(crate) variables: BTreeMap<String, String>,
+    /// Those that the user has not been shown yet.
+    pub(crate) warnings: Vec<String>,
+    /// Whether its statements are those of `ksql.queries.file`.
+    pub(crate) is_queries_file: bool,
 }
 
 impl Session {
-    /// As `SET 'key' = 'value'`. Fails for an unknown key or an invalid value.
+    /// As `SET 'key' = 'value'`. Fails for an unknown key or an invalid value. A harmless key of ksqlDB or of Kafka's
+    /// clients only gives a warning.
     pub fn set(&mut self, key: &str, value: &str) -> Result<(), Error> {
-        self.properties.insert(check_property(key, value)?, value.to_owned());
+        match warning_for(key, value)? {
+            Some(warning) => self.warnings.push(warning),
+            None => _ = self.properties.insert(check_property(key, value)?, value.to_owned()),
+        }
         Ok(())
+    }
+
+    pub(crate) fn take_warnings(&mut self) -> Vec<String> {
+        std::mem::take(&mut self.warnings)
     }
 
     /// As `DEFINE name = 'value'`.
@@ -160,6 +199,7 @@ impl Session {
     pub(crate) fn apply(&mut self, statement: &Statement) -> Result<bool> {
         match statement {
             Statement::Set { name, value } => self.set(name, value)?,
+            Statement::Unset { name } if is_ignored(name) => {}
             Statement::Unset { name } => _ = self.properties.remove(check_key(name)?),
             Statement::Define { name, value } => self.define(name, value),
             Statement::Undefine { name } => {
@@ -191,6 +231,10 @@ pub struct Settings {
     pub table_cache_bytes: usize,
     /// `ksql.streams.*`.
     pub streams: StreamsConfig,
+    /// `ksql.queries.file`. With it the server is headless: it runs these statements, and takes none from clients.
+    pub queries_file: Option<QueriesFile>,
+    /// The settings of the brokers' authorizer, if they are known. The creators of queries are checked with them.
+    pub authorizer: Option<AuthorizerSettings>,
     /// The defaults for sessions.
     pub(crate) properties: Properties,
 }
@@ -206,6 +250,8 @@ impl Default for Settings {
             max_persistent_queries: 1000,
             table_cache_bytes: 256 << 20,
             streams: StreamsConfig::default(),
+            queries_file: None,
+            authorizer: None,
             properties: Properties::new(),
         }
     }
@@ -266,7 +312,7 @@ impl Settings {
         for (key, value) in
             properties.iter().filter(|(key, _)| STREAMS_KEYS.split(' ').skip(1).any(|it| it == *key))
         {
-            config.set(key, &value.to_lowercase()).map_err(|error| Error::new(error.to_string()))?;
+            config.set(key, &streams_value(value)).map_err(|error| Error::new(error.to_string()))?;
         }
         config.on_production_error = Handler::Continue;
         Ok(config)

@@ -126,7 +126,11 @@ impl Companions {
                     bind().await.map_err(|error| format!("http.listeners: {error}"))?;
                 }
             }
+            // The SQL server keeps its state beside the log directories.
+            let log_dirs = config.log_dirs.join(",");
+            let of_sql = ("log.dirs", log_dirs.as_str(), &milena_config::Origin::CommandLine);
             let settings = config.settings.iter().filter(|(key, ..)| is_key(service.command, key));
+            let settings = settings.chain((service.command == "sql-server").then_some(of_sql));
             let settings: Value = settings.map(|(key, value, _)| vec![key, value]).collect();
             let (told, start) = (json!({ "settings": settings }), runtime.clock.now());
             companions.all.push(Companion {

@@ -25,6 +25,7 @@ pub mod settings;
 pub mod sources;
 pub mod sql;
 pub mod sql_server;
+mod sql_state;
 pub mod streams;
 pub mod text;
 pub mod time;

@@ -11,12 +11,13 @@ use milena_config::{
 use milena_host::Host;
 use milena_http::Url;
 use milena_runtime::{Runtime, select};
-use milena_sql::Server;
+use milena_sql::{QueriesFile, Server};
 use milena_tls::TlsConnector;
 
 use super::client_file::{brokers, or_local};
 use super::http_login::service_keys;
 use super::sources::{self, LocalSources};
+use super::sql_state::StateDirectory;
 use super::{Problem, companions};
 use crate::output;
 
@@ -46,6 +47,9 @@ pub struct RunSqlServer {
     /// A properties file
     #[arg(long, value_name = "FILE")]
     config: Option<String>,
+    /// Run the statements of this file, and take none from clients [default: ksql.queries.file]
+    #[arg(long, value_name = "FILE")]
+    queries_file: Option<String>,
     /// A setting as in the file; may be given several times
     #[arg(long = "set", value_name = "KEY=VALUE")]
     settings: Vec<String>,
@@ -60,6 +64,8 @@ pub struct Config {
     security: SecuritySettings,
     http: HttpConfig,
     sql: milena_sql::Settings,
+    /// `ksql.streams.state.dir`, if it is set.
+    state_dir: Option<String>,
     ignored: Vec<String>,
 }
 
@@ -105,6 +111,10 @@ fn http_config(
     }
 }
 
+fn non_empty(value: &str) -> Option<String> {
+    Some(value.trim().to_owned()).filter(|value| !value.is_empty())
+}
+
 fn config(settings: Vec<Setting>) -> Result<Config, Problem> {
     let (mut sql, mut bootstrap, mut addresses) = (milena_sql::Settings::default(), Vec::new(), None);
     let (mut http, mut ignored, mut security) = (Vec::new(), Vec::new(), SecuritySettings::default());
@@ -112,6 +122,8 @@ fn config(settings: Vec<Setting>) -> Result<Config, Problem> {
     let values = BTreeMap::from_iter(settings.iter().map(|one| (one.key.clone(), one.value.clone())));
     let is_of_url =
         |key: &str| [REGISTRY, CONNECT].iter().any(|it| key.strip_prefix(it).is_some_and(Url::is_key));
+    let mut state_dir = None;
+    let mut queries_file = None;
     for setting in settings {
         let within = |problem: &dyn std::fmt::Display| format!("{}: {problem}", setting.origin);
         match setting.key.as_str() {
@@ -119,6 +131,8 @@ fn config(settings: Vec<Setting>) -> Result<Config, Problem> {
                 bootstrap =
                     brokers(&setting.value).map_err(|it| within(&format!("bootstrap.servers: {it}")))?;
             }
+            "ksql.streams.state.dir" | "state.dir" => state_dir = non_empty(&setting.value),
+            "ksql.queries.file" | "queries.file" => queries_file = non_empty(&setting.value),
             "listeners" => addresses = Some(listeners(&setting)?),
             key if key.starts_with("milena.http.") && companions::is_key("sql", key) => http.push(setting),
             key if key.starts_with("config.providers") || is_of_url(key) => {}
@@ -138,7 +152,11 @@ fn config(settings: Vec<Setting>) -> Result<Config, Problem> {
         let configured = url.take().map(|url| url.with_settings(&service_keys(&values, prefix))).transpose();
         *url = configured.map_err(|error| format!("the keys below {prefix} are wrong: {error}"))?;
     }
-    Ok(Config { bootstrap, security, http: http_config(http, addresses, &values)?, sql, ignored })
+    if let Some(path) = queries_file {
+        let script = super::sql::read(&path)?;
+        sql.queries_file = Some(QueriesFile::new(&path, &script).map_err(|error| error.to_string())?);
+    }
+    Ok(Config { bootstrap, security, http: http_config(http, addresses, &values)?, sql, state_dir, ignored })
 }
 
 /// The server of a node: the file that `milena.sql.config` names, with the node's listeners and HTTP settings. By default it
@@ -174,17 +192,27 @@ pub fn of_node(node: &Settings, caller: Option<&HttpUser>) -> Result<Config, Pro
 }
 
 impl RunSqlServer {
-    async fn config(self, runtime: &Runtime) -> Result<(Config, ClusterLogin), Problem> {
+    async fn config(self, runtime: &Runtime) -> Result<(Config, ClusterLogin, StateDirectory), Problem> {
+        let mut log_dirs = None;
         let (mut config, node) = if self.child {
             let parent = companions::attach_to_parent()?;
+            log_dirs = Some(parent.settings.value("log.dirs").list().to_vec());
             (of_node(&parent.settings, parent.login.as_ref().map(|node| &node.caller))?, parent.login)
         } else {
             let mut settings = read(self.config.as_deref())?;
             for text in &self.settings {
                 settings.push(parse_set(text).map_err(|error| error.to_string())?);
             }
+            if let Some(value) = self.queries_file {
+                settings.push(Setting {
+                    key: "ksql.queries.file".to_owned(),
+                    value,
+                    origin: Origin::CommandLine,
+                });
+            }
             (config(settings)?, None)
         };
+        config.sql.authorizer = node.as_ref().and_then(|node| node.config.security.authorizer.clone());
         let own = (!config.bootstrap.is_empty()).then(|| config.bootstrap.clone());
         let login = match node {
             Some(node) => node.login(runtime, &config.security, own).await?,
@@ -198,11 +226,14 @@ impl RunSqlServer {
             config.http.sql =
                 vec![self.listen.unwrap_or(Endpoint { host: "127.0.0.1".to_owned(), port: 8088 })];
         }
-        // each server on a machine needs its own
-        if config.sql.streams.state_dir == milena_sql::Settings::default().streams.state_dir {
-            config.sql.streams.state_dir = format!("/tmp/milena-sql-{}", config.http.sql[0].port);
-        }
-        Ok((config, login))
+
+        let state = match (&config.state_dir, log_dirs) {
+            (Some(path), _) => StateDirectory::configured(path)?,
+            (None, Some(log_dirs)) => StateDirectory::of_node(runtime, &log_dirs)?,
+            (None, None) => StateDirectory::standalone(runtime, config.http.sql[0].port)?,
+        };
+        config.sql.streams.state_dir = state.path();
+        Ok((config, login, state))
     }
 }
 
@@ -210,7 +241,7 @@ impl RunSqlServer {
 pub async fn run(host: &Host, asked: RunSqlServer) -> Result<(), Problem> {
     let (runtime, failed) =
         (host.runtime(), |error: &dyn std::fmt::Display| format!("the SQL server cannot start: {error}"));
-    let (Config { http, sql, ignored, .. }, login) = asked.config(&runtime).await?;
+    let (Config { http, sql, ignored, .. }, login, _state) = asked.config(&runtime).await?;
     ignored.iter().for_each(|key| tracing::warn!("{key} has no effect on the SQL server"));
     let mut signals = host.shutdown_signal().map_err(|error| format!("cannot wait for signals: {error}"))?;
     let protection =

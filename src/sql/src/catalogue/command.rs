@@ -1,5 +1,6 @@
 //! An entry of the statements log, in the JSON of ksqlDB's command topic.
 
+use milena_access::Creator;
 use milena_sql_core::ast::{SourceKind, Statement};
 use serde_json::{Value, json};
 
@@ -19,6 +20,10 @@ pub struct Command {
     /// For a user with ACLs: the topics behind the statement's names when its permissions were checked. The
     /// command is refused if its text names others when it is replayed.
     pub checked_topics: Option<Vec<String>>,
+    /// For a query of a user with ACLs: that user. The query runs only while it has the permissions.
+    pub creator: Option<Creator>,
+    /// Whether it comes from `ksql.queries.file`. Its query is terminated when the file no longer has it.
+    pub is_from_file: bool,
 }
 
 impl Command {
@@ -32,6 +37,12 @@ impl Command {
         if let Some(topics) = &self.checked_topics {
             command["checkedTopics"] = json!(topics);
         }
+        if let Some(creator) = &self.creator {
+            command["creator"] = creator.to_json();
+        }
+        if self.is_from_file {
+            command["fromQueriesFile"] = json!(true);
+        }
         command.to_string()
     }
 
@@ -40,7 +51,13 @@ impl Command {
         let mut properties = properties_of(&json["originalProperties"]);
         properties.retain(|key, _| key.starts_with("ksql.persistence.default.format."));
         properties.extend(properties_of(&json["streamsProperties"]));
+        let creator = match json.get("creator") {
+            Some(creator) => Some(Creator::from_json(creator)?),
+            None => None,
+        };
         Some(Command {
+            creator,
+            is_from_file: json["fromQueriesFile"] == true,
             statement: json["statement"].as_str()?.to_owned(),
             properties,
             foreign_query_id: json["plan"]["queryPlan"]["queryId"].as_str().map(str::to_owned),

@@ -278,6 +278,12 @@ impl Catalogue {
         sequence: i64,
     ) -> Result<Applied> {
         let (sink, plan) = (self.writable(target)?, Arc::new(self.plan(query, Purpose::Persistent)?));
+        // Servers that start together with one queries file may all append the statement.
+        if command.is_from_file
+            && self.writers(&sink.name).any(|old| old.command.statement == command.statement)
+        {
+            return skipped("The query runs already.".to_owned());
+        }
         if sink.kind != SourceKind::Stream || plan.kind != SourceKind::Stream {
             refuse!(target.at; "INSERT INTO can only insert a stream into a stream.");
         }

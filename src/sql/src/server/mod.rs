@@ -1,7 +1,9 @@
 //! The server: statements, persistent queries, and ksqlDB's REST API.
 
+mod asserts;
 mod connectors;
 mod describe;
+mod headless;
 mod inserts;
 mod queries;
 mod rest;
@@ -12,9 +14,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use milena_access::{Caller, ClusterLogin};
+pub use asserts::{ASSERT_TIMEOUT_MAX, timeout_of};
+pub use headless::QueriesFile;
+use milena_access::{Caller, ClusterLogin, Creators};
 use milena_client::registry::Registry;
 use milena_client::{ClientConfig, Producer, ProducerConfig};
+use milena_runtime::sync::Semaphore;
 use milena_runtime::{Lane, Runtime, Shared};
 
 use crate::catalogue::Catalogue;
@@ -26,6 +31,8 @@ use crate::settings::{Properties, Session, Settings};
 
 /// How often the log is checked for the statements of other servers.
 const FOLLOW_INTERVAL: Duration = Duration::from_millis(500);
+/// How many requests may wait at once for the `TIMEOUT` of an `ASSERT`.
+const WAITING_REQUESTS_MAX: usize = 100;
 
 /// How many queries and statements can compute at the same time. The other blocking threads are left to the disks.
 const COMPUTING_QUERIES_MAX: usize = 32;
@@ -39,6 +46,9 @@ pub struct Server {
     producer: Producer,
     log: Log,
     tables: Arc<Tables>,
+    creators: Creators,
+    /// For the requests that wait in `ASSERT` statements.
+    waiting: Arc<Semaphore>,
     /// The persistent queries, by their application ids.
     running: Shared<BTreeMap<String, Arc<queries::Running>>>,
     /// The queries that clients wait for, by their ids.
@@ -82,6 +92,8 @@ impl Server {
             runtime: runtime.clone(),
             this: this.clone(),
             tables: Arc::new(Tables::new(runtime, settings.table_cache_bytes)),
+            creators: Creators::new(&cluster.client, settings.authorizer.as_ref()),
+            waiting: Arc::new(Semaphore::new(WAITING_REQUESTS_MAX)),
             settings,
             producer: Producer::new(&cluster.client, ProducerConfig::default()),
             log: Log::new(&cluster.client, topic),
@@ -93,16 +105,15 @@ impl Server {
     }
 
     /// Creates or reads the command topic, and starts the queries. It waits for the brokers as long as it takes, and fails
-    /// if the topic has wrong settings or has lost entries.
+    /// if the topic has wrong settings or has lost entries, or if a statement of the queries file fails.
     pub async fn load(self: &Arc<Self>) -> Result<(), Error> {
         let mut logged = String::new();
         loop {
-            let created = self.log.create(&self.cluster, self.settings.replicas).await;
-            match if created.is_ok() { self.log.catch_up().await.map(drop) } else { created } {
+            match self.load_catalogue().await {
                 Ok(()) => break,
                 Err(Error::Unavailable(reason)) if reason == logged => {}
                 Err(Error::Unavailable(reason)) => {
-                    tracing::warn!("the SQL server waits for its command topic: {reason}");
+                    tracing::warn!("the SQL server waits to start: {reason}");
                     logged = reason;
                 }
                 Err(error) => return Err(error),
@@ -121,6 +132,15 @@ impl Server {
             }
         });
         Ok(())
+    }
+
+    async fn load_catalogue(&self) -> Result<(), Error> {
+        self.log.create(&self.cluster, self.settings.replicas).await?;
+        self.log.catch_up().await?;
+        match &self.settings.queries_file {
+            Some(file) => self.apply_file(file).await,
+            None => Ok(()),
+        }
     }
 
     /// Ends the queries of clients. The persistent queries commit and leave their groups, so that other servers continue

@@ -88,8 +88,9 @@ impl Server {
                 continue;
             }
             let started = self.runtime.clock.now();
-            let Err(error) =
-                self.run_query(&query, &application, &running, self.log.changed.until(is_outdated)).await
+            let Err(error) = self
+                .run_while_allowed(&query, &application, &running, self.log.changed.until(is_outdated))
+                .await
             else {
                 continue;
             };
@@ -114,6 +115,32 @@ impl Server {
                 "the group, internal topics or files of the terminated query {id} remain: {error}"
             );
         }
+    }
+
+    /// As [`Server::run_query`], but it fails when the query's creator lacks a permission. The server's own login does
+    /// the work, so the brokers would not stop it.
+    async fn run_while_allowed(
+        &self,
+        query: &Persistent,
+        application: &str,
+        running: &Running,
+        outdated: impl Future,
+    ) -> Result<()> {
+        let Some(creator) = &query.command.creator else {
+            return self.run_query(query, application, running, outdated).await;
+        };
+        let needs = crate::permissions::of_persistent(query);
+        self.creators.require(creator, &needs).await?;
+
+        let mut denial = None;
+        let ended = async {
+            select! {
+                _ = outdated => {}
+                revoked = self.creators.until_revoked(creator, &needs) => denial = Some(revoked),
+            }
+        };
+        let result = self.run_query(query, application, running, ended).await;
+        denial.map_or(result, |denial| Err(denial.into()))
     }
 
     /// Runs it until it fails, or until `outdated`.
@@ -174,7 +201,7 @@ impl Server {
         }
     }
 
-    async fn clean_up(&self, application: &str) -> Result<()> {
+    pub(super) async fn clean_up(&self, application: &str) -> Result<()> {
         let client = &self.cluster.client;
         self.remove_state(application).await.map_err(|error| Error::Unavailable(error.to_string()))?;
         for attempt in 1..=DELETE_ATTEMPTS {

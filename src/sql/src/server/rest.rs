@@ -1,17 +1,17 @@
 //! The routes of ksqlDB's REST API.
 
 use milena_access::{Caller, Denial, Need, Operation};
-use milena_http::{Request, Response, Service, StatusCode, Target, response};
-use milena_runtime::BoxFuture;
+use milena_http::{Request, Response, Service, StatusCode, Target, deferred, response};
+use milena_runtime::{BoxFuture, Lane};
 use milena_sql_core::ast::Statement;
 use milena_sql_core::{Context, Parsed, parse};
 use serde_json::{Map, Value as Json, json};
 
-use super::Server;
 use super::results::Shape;
+use super::{Server, WAITING_REQUESTS_MAX, timeout_of};
 use crate::catalogue::Catalogue;
 use crate::error::{Error, Result, refuse};
-use crate::settings::{Session, check_key, properties_of};
+use crate::settings::{Session, check_key, is_ignored, properties_of};
 
 /// The release of ksqlDB whose API this is. Its clients compare it with their own.
 const VERSION: &str = "0.29.0";
@@ -73,11 +73,39 @@ fn statements(body: &[u8], catalogue: &Catalogue) -> Result<(Vec<Parsed>, Sessio
 }
 
 impl Server {
-    async fn ksql(&self, body: &[u8], caller: &Caller) -> Result<Response> {
-        let (statements, mut session) = match statements(body, &*self.log.catch_up().await?) {
+    async fn ksql(&self, body: &[u8], caller: Caller) -> Result<Response> {
+        let (statements, session) = match statements(body, &*self.log.catch_up().await?) {
             Ok(parsed) => parsed,
             Err(error) => return Ok(statement_error(&error, "", Vec::new())),
         };
+        let may_wait = statements.iter().any(|parsed| timeout_of(&parsed.statement).is_some());
+        let Some(this) = self.this.upgrade().filter(|_| may_wait) else {
+            return self.execute_all(statements, session, &caller).await;
+        };
+
+        // A TIMEOUT may be longer than an HTTP request can otherwise take.
+        let Ok(permit) = self.waiting.clone().try_acquire_owned() else {
+            let message = format!("{WAITING_REQUESTS_MAX} requests wait in ASSERT statements already.");
+            return Err(Error::Unavailable(message));
+        };
+        let (response, sender) = deferred(&self.runtime);
+        self.runtime.spawn(Lane::Data, "sql waiting request", async move {
+            let answer = this.execute_all(statements, session, &caller).await;
+            // sending fails if the client has gone
+            _ = sender.send(answer.unwrap_or_else(|error| statement_error(&error, "", Vec::new())));
+            drop(permit);
+        });
+        Ok(response)
+    }
+
+    async fn execute_all(
+        &self,
+        statements: Vec<Parsed>,
+        mut session: Session,
+        caller: &Caller,
+    ) -> Result<Response> {
+        let request_warnings = session.take_warnings();
+
         let mut entities = Vec::new();
         for parsed in &statements {
             match self.execute(parsed, &mut session, caller).await {
@@ -90,6 +118,11 @@ impl Server {
                 })),
                 Err(error) => return Ok(statement_error(&error, &shown(parsed), entities)),
             }
+        }
+
+        // Clients expect one entity for each statement, so the first carries the warnings of the request's properties.
+        if let Some(warnings) = entities.first_mut().and_then(|entity| entity["warnings"].as_array_mut()) {
+            warnings.extend(request_warnings.iter().map(|message| json!({ "message": message })));
         }
         Ok(reply(StatusCode::OK, &entities.into()))
     }
@@ -147,6 +180,7 @@ impl Server {
                 Some(json!({ "commandStatuses": Map::from_iter(all) }))
             }
             ["status", id @ ..] => self.statuses().remove(&id.join("/")),
+            ["is_valid_property", key] if is_ignored(key) => Some(json!(true)),
             ["is_valid_property", key] => Some(json!(check_key(key).map(|_| true)?)),
             _ => None,
         })
@@ -171,7 +205,11 @@ impl Server {
             ("GET", path) => {
                 Ok(self.about(path).await?.map_or_else(not_found, |body| reply(StatusCode::OK, &body)))
             }
-            ("POST", ["ksql"]) => self.ksql(request.body(), &caller).await,
+            _ if self.settings.queries_file.is_some() => Ok(self.refusal(
+                StatusCode::FORBIDDEN,
+                "This server runs the statements of ksql.queries.file, and takes none from clients.",
+            )),
+            ("POST", ["ksql"]) => self.ksql(request.body(), caller).await,
             ("POST", ["query"]) => self.query(request.body(), caller, Shape::Entities).await,
             ("POST", ["query-stream"]) => {
                 let shapes =

@@ -137,7 +137,7 @@ impl Server {
         self: Arc<Self>,
         parsed: Parsed,
         catalogue: Arc<Catalogue>,
-        session: Session,
+        mut session: Session,
         caller: Caller,
         shape: Shape,
     ) -> Result<Response> {
@@ -158,8 +158,9 @@ impl Server {
             )));
         }
         let ((events, mut received), (finished, outcome)) = (mpsc::channel(2), oneshot::channel());
-        let (mut encoder, runtime) =
-            (Encoder { shape, id: id.clone(), is_pull, warnings: String::new() }, self.runtime.clone());
+        let warnings = session.take_warnings().iter().map(|warning| format!("\n{warning}")).collect();
+        let mut encoder = Encoder { shape, id: id.clone(), is_pull, warnings };
+        let runtime = self.runtime.clone();
         runtime.spawn(Lane::Data, "sql client query", async move {
             let properties = self.properties(&catalogue, &session);
             let limits = Limits::new(&properties, Some(&self.settings.properties));

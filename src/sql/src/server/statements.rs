@@ -3,29 +3,24 @@
 use std::time::Duration;
 
 use milena_access::Caller;
-use milena_client::registry::{RegistryError, Version};
+use milena_client::registry::RegistryError;
 use milena_client::{Delivery, OffsetSpec, ProducerRecord, Timestamp};
-use milena_schema::SchemaId;
-use milena_sql_core::ast::{Name, Properties, Statement};
+use milena_sql_core::ast::{Name, Statement};
 use milena_sql_core::{Parsed, Value};
 use milena_types::ErrorCode;
 use serde_json::{Value as Json, json};
 
 use super::Server;
-use crate::catalogue::define::{With, topic_name};
 use crate::catalogue::{Catalogue, Source, command_id};
 use crate::error::{Error, Result, refuse};
 use crate::insert;
 use crate::permissions::{self, visible};
 use crate::plan::RowWriter;
 use crate::prepare::{prepare, row_writer};
-use crate::query::{offsets, starts_at_end};
+use crate::query::{offsets, starts_at_end, topic};
 use crate::services::Services;
-use crate::settings::Session;
+use crate::settings::{Session, warning_for};
 
-const ASSERT_TIMEOUT_MS: i64 = 1000;
-/// Below the time that an HTTP request may take by default.
-const ASSERT_TIMEOUT_MAX_MS: i64 = 25_000;
 /// How long a statement waits for the queries that it has ended to close on this server.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -42,7 +37,9 @@ impl Server {
         caller: &Caller,
     ) -> Result<Option<Json>> {
         if session.apply(&parsed.statement)? {
-            return Ok(None);
+            let is_set = matches!(parsed.statement, Statement::Set { .. }) && !session.is_queries_file;
+            let warnings = if is_set { session.take_warnings() } else { Vec::new() };
+            return Ok((!warnings.is_empty()).then(|| warning(&warnings.join(" "))));
         }
         let catalogue = self.log.catch_up().await?;
         if caller.is_limited() {
@@ -59,15 +56,19 @@ impl Server {
             Statement::Terminate(Some(id)) if self.close_transient(&id.text, caller).await? => {
                 json!({ "@type": "terminate_query", "queryId": id.text, "wasTerminated": true })
             }
+            Statement::AlterSystem { name, value } if let Some(message) = warning_for(name, value)? => {
+                warning(&message)
+            }
             statement if let Some(id) = command_id(statement) => {
                 self.change(&id, parsed, &catalogue, session, caller).await?
             }
-            Statement::AssertTopic { exists, topic, properties, timeout_ms } => {
-                self.until(*timeout_ms, || self.assert_topic(*exists, topic, properties)).await?;
+            Statement::AssertTopic { exists, topic, properties, .. } => {
+                self.until(&parsed.statement, || self.assert_topic(*exists, topic, properties)).await?;
                 json!({ "@type": "assert_topic", "topicName": topic, "exists": exists })
             }
-            Statement::AssertSchema { exists, subject, id, timeout_ms } => {
-                self.until(*timeout_ms, || self.assert_schema(*exists, subject.as_deref(), *id)).await?;
+            Statement::AssertSchema { exists, subject, id, .. } => {
+                self.until(&parsed.statement, || self.assert_schema(*exists, subject.as_deref(), *id))
+                    .await?;
                 json!({ "@type": "assert_schema", "subject": subject, "id": id, "exists": exists })
             }
             Statement::CreateConnector { kind, name, if_not_exists, properties } => {
@@ -148,8 +149,18 @@ impl Server {
         {
             refuse!("There are {most} persistent queries already (ksql.query.persistent.active.limit).");
         }
-        let around = self.cluster.for_caller(caller.clone()).surroundings();
-        let mut prepared = prepare(&around, catalogue, parsed, &properties).await?;
+        let cluster = self.cluster.for_caller(caller.clone());
+        let prepared = prepare(&cluster.surroundings(), catalogue, parsed, &properties).await;
+        let query = match &parsed.statement {
+            Statement::CreateAs(create) => Some(&*create.query),
+            Statement::InsertInto { query, .. } => Some(&**query),
+            _ => None,
+        };
+        // "It does not exist" would puzzle a user who has just queried the topic of that name.
+        if let (Err(Error::Statement(_)), Some(query)) = (&prepared, query) {
+            topic::require_declared(query, cluster.topics().await?.keys(), catalogue)?;
+        }
+        let mut prepared = prepared?;
         let status = |message: &str, query: Option<&str>, sequence: i64| {
             let status = json!({ "status": "SUCCESS", "message": message, "queryId": query });
             json!({ "@type": "currentStatus", "commandId": id, "commandStatus": status, "commandSequenceNumber": sequence })
@@ -173,9 +184,16 @@ impl Server {
             }
         }
         prepared.command.checked_topics = caller.is_limited().then(|| catalogue.topics_of(&parsed.statement));
+        prepared.command.is_from_file = session.is_queries_file;
+        if let Some(query) = &prepared.query {
+            prepared.command.creator = self.creators.of(caller, &permissions::of_persistent(query)).await?;
+        }
         caller.audit(format_args!("executes {id}"));
         let (sequence, applied) = self.log.append(&self.producer, id, &prepared.command).await?;
-        self.this.upgrade().inspect(Server::start_queries);
+        // The queries of a file start when all its statements have been applied.
+        if !session.is_queries_file {
+            self.this.upgrade().inspect(Server::start_queries);
+        }
         self.until_closed(catalogue).await;
         match &parsed.statement {
             Statement::DropSource { name, delete_topic: true, .. } => {
@@ -226,73 +244,5 @@ impl Server {
             }
         }
         Ok(())
-    }
-
-    async fn until<F: Future<Output = Result<()>>>(
-        &self,
-        timeout_ms: Option<i64>,
-        check: impl Fn() -> F,
-    ) -> Result<()> {
-        let timeout = timeout_ms.unwrap_or(ASSERT_TIMEOUT_MS).clamp(0, ASSERT_TIMEOUT_MAX_MS);
-        let deadline = self.runtime.clock.now().after(Duration::from_millis(timeout.unsigned_abs()));
-        loop {
-            match check().await {
-                Err(Error::Assertion(_)) if self.runtime.clock.now() < deadline => {
-                    self.runtime.sleep(Duration::from_millis(100)).await
-                }
-                result => return result,
-            }
-        }
-    }
-
-    async fn assert_topic(&self, exists: bool, topic: &str, properties: &Properties) -> Result<()> {
-        let with = With::new(properties, "PARTITIONS REPLICAS")?;
-        let wanted = (with.number::<i32>("PARTITIONS", 1)?, with.number::<i16>("REPLICAS", 1)?);
-        let problem = match (self.cluster.topic(&topic_name(topic)?).await?, exists) {
-            (None, true) => "does not exist".to_owned(),
-            (Some(_), false) => "exists".to_owned(),
-            (Some((partitions, replicas)), true)
-                if wanted.0.is_some_and(|it| it != partitions)
-                    || wanted.1.is_some_and(|it| it != replicas) =>
-            {
-                format!("has {partitions} partitions and {replicas} replicas")
-            }
-            _ => return Ok(()),
-        };
-        Err(Error::Assertion(format!("Topic {topic} {problem}.")))
-    }
-
-    async fn has_schema(&self, subject: Option<&str>, id: Option<i32>) -> Result<bool> {
-        let registry = self.cluster.registry()?;
-        let found = async {
-            let Some(subject) = subject else {
-                return registry.source(SchemaId::Id(id.unwrap_or(-1))).await.map(|_| true);
-            };
-            for version in registry.versions(subject).await? {
-                if id.is_none() || id == Some(registry.version(subject, Version::Number(version)).await?.id) {
-                    return Ok(true);
-                }
-            }
-            Ok(false)
-        };
-        match found.await {
-            Err(RegistryError::Refused { status: 404, .. }) => Ok(false),
-            found => Ok(found?),
-        }
-    }
-
-    async fn assert_schema(&self, exists: bool, subject: Option<&str>, id: Option<i32>) -> Result<()> {
-        if self.has_schema(subject, id).await? == exists {
-            return Ok(());
-        }
-        let which = subject
-            .map(|it| format!(" subject name {it}"))
-            .into_iter()
-            .chain(id.map(|it| format!(" id {it}")));
-        Err(Error::Assertion(format!(
-            "Schema with{} {}.",
-            String::from_iter(which),
-            if exists { "does not exist" } else { "exists" }
-        )))
     }
 }

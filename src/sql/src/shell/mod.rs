@@ -17,6 +17,7 @@ use crate::catalogue::Catalogue;
 use crate::error::{Error, Result};
 use crate::log::Log;
 use crate::query::{Event, Run};
+use crate::server::{ASSERT_TIMEOUT_MAX, timeout_of};
 use crate::services::Cluster;
 use crate::settings::{Limits, Session, Settings};
 
@@ -37,6 +38,7 @@ pub fn statements(script: &str) -> Result<Vec<(usize, &str)>, Error> {
 pub struct Shell {
     /// What `SET` and `DEFINE` change.
     pub session: Session,
+    runtime: Runtime,
     server: HttpClient,
     /// Without it, the server also runs the queries.
     local: Option<(Arc<Cluster>, Log)>,
@@ -58,6 +60,7 @@ impl Shell {
         });
         Ok(Shell {
             session: Session::default(),
+            runtime: runtime.clone(),
             server: HttpClient::new(runtime, server, REQUEST_TIMEOUT),
             local,
         })
@@ -75,17 +78,28 @@ impl Shell {
         }
     }
 
+    async fn send_warnings(&mut self, events: &mpsc::Sender<Event>) {
+        remote::send_all(self.session.take_warnings().into_iter().map(Event::Warning).collect(), events)
+            .await;
+    }
+
     /// Runs one statement, and sends its answer to `events`. For `RUN SCRIPT` it returns the path, for the caller to read.
     ///
     /// Dropping the future cancels a query. Another statement may still take effect.
     pub async fn run(&mut self, text: &str, events: &mpsc::Sender<Event>) -> Result<Option<String>, Error> {
+        // those of the properties that the caller has set
+        self.send_warnings(events).await;
         let mut context = Context { variables: self.session.variables.clone(), ..Context::default() };
         // this fails for the names of types, which only the catalogue has
         let statement = parse(text, &context).map(|mut all| all.pop().map(|parsed| parsed.statement));
+        let wait = statement.as_ref().ok().and_then(|statement| timeout_of(statement.as_ref()?));
         let is_query = match statement {
             Ok(None) => return Ok(None),
             Ok(Some(Statement::RunScript(path))) => return Ok(Some(path)),
-            Ok(Some(statement)) if self.session.apply(&statement)? => return Ok(None),
+            Ok(Some(statement)) if self.session.apply(&statement)? => {
+                self.send_warnings(events).await;
+                return Ok(None);
+            }
             Ok(Some(Statement::Show(Show::Variables))) => {
                 let rows = self
                     .session
@@ -117,7 +131,11 @@ impl Shell {
                 }
             }
             None if is_query => remote::query(&self.server, text, &self.session, events).await?,
-            _ => remote::execute(&self.server, text, &self.session, events).await?,
+            _ => {
+                let timeout = REQUEST_TIMEOUT + wait.unwrap_or_default().min(ASSERT_TIMEOUT_MAX);
+                let server = HttpClient::new(&self.runtime, self.server.url().clone(), timeout);
+                remote::execute(&server, text, &self.session, events).await?
+            }
         }
         Ok(None)
     }

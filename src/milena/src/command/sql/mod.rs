@@ -90,7 +90,7 @@ fn text_of(bytes: Vec<u8>, name: &str) -> Result<String, Problem> {
     milena_text::encoding::decode_lines(&bytes).map_err(|error| format!("{name}: {error}"))
 }
 
-fn read(file: &str) -> Result<String, Problem> {
+pub(super) fn read(file: &str) -> Result<String, Problem> {
     text_of(sources::read(file).map_err(|error| format!("{file}: {error}"))?, file)
 }
 

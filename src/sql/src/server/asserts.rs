@@ -1,0 +1,118 @@
+//! `ASSERT TOPIC` and `ASSERT SCHEMA`, which wait until something exists or is gone.
+
+use std::time::Duration;
+
+use milena_client::registry::{RegistryError, Version};
+use milena_schema::SchemaId;
+use milena_sql_core::ast::{Properties, Statement};
+
+use super::Server;
+use crate::catalogue::define::{With, topic_name};
+use crate::error::{Error, Result, refuse};
+use crate::services::Services;
+
+/// Without `TIMEOUT`, as in ksqlDB.
+const TIMEOUT_DEFAULT: Duration = Duration::from_secs(1);
+pub const ASSERT_TIMEOUT_MAX: Duration = Duration::from_secs(24 * 3600);
+const POLL_INTERVAL_MIN: Duration = Duration::from_millis(100);
+const POLL_INTERVAL_MAX: Duration = Duration::from_secs(1);
+
+/// The `TIMEOUT` of a statement that has one.
+pub fn timeout_of(statement: &Statement) -> Option<Duration> {
+    match statement {
+        Statement::AssertTopic { timeout_ms, .. } | Statement::AssertSchema { timeout_ms, .. } => {
+            timeout_ms.map(|millis| Duration::from_millis(millis.max(0).unsigned_abs()))
+        }
+        _ => None,
+    }
+}
+
+impl Server {
+    /// Repeats `check` until it holds, for as long as `statement` says.
+    pub(super) async fn until<F: Future<Output = Result<()>>>(
+        &self,
+        statement: &Statement,
+        check: impl Fn() -> F,
+    ) -> Result<()> {
+        let timeout = timeout_of(statement).unwrap_or(TIMEOUT_DEFAULT);
+        if timeout > ASSERT_TIMEOUT_MAX {
+            refuse!("TIMEOUT can be at most {} hours.", ASSERT_TIMEOUT_MAX.as_secs() / 3600);
+        }
+        let deadline = self.runtime.clock.now().after(timeout);
+
+        let mut interval = POLL_INTERVAL_MIN;
+        loop {
+            match check().await {
+                // A script that waits for a schema often starts before the registry does.
+                Err(Error::Assertion(_) | Error::Unavailable(_)) if self.runtime.clock.now() < deadline => {}
+                result => return result,
+            }
+            if self.is_stopping() {
+                return Err(Error::Unavailable("The server is stopping.".to_owned()));
+            }
+            self.runtime.sleep_until(self.runtime.clock.now().after(interval).min(deadline)).await;
+            interval = (interval * 2).min(POLL_INTERVAL_MAX);
+        }
+    }
+
+    pub(super) async fn assert_topic(
+        &self,
+        exists: bool,
+        topic: &str,
+        properties: &Properties,
+    ) -> Result<()> {
+        let with = With::new(properties, "PARTITIONS REPLICAS")?;
+        let wanted = (with.number::<i32>("PARTITIONS", 1)?, with.number::<i16>("REPLICAS", 1)?);
+        let problem = match (self.cluster.topic(&topic_name(topic)?).await?, exists) {
+            (None, true) => "does not exist".to_owned(),
+            (Some(_), false) => "exists".to_owned(),
+            (Some((partitions, replicas)), true)
+                if wanted.0.is_some_and(|it| it != partitions)
+                    || wanted.1.is_some_and(|it| it != replicas) =>
+            {
+                format!("has {partitions} partitions and {replicas} replicas")
+            }
+            _ => return Ok(()),
+        };
+        Err(Error::Assertion(format!("Topic {topic} {problem}.")))
+    }
+
+    async fn has_schema(&self, subject: Option<&str>, id: Option<i32>) -> Result<bool> {
+        let registry = self.cluster.registry()?;
+        let found = async {
+            let Some(subject) = subject else {
+                return registry.source(SchemaId::Id(id.unwrap_or(-1))).await.map(|_| true);
+            };
+            for version in registry.versions(subject).await? {
+                if id.is_none() || id == Some(registry.version(subject, Version::Number(version)).await?.id) {
+                    return Ok(true);
+                }
+            }
+            Ok(false)
+        };
+        match found.await {
+            Err(RegistryError::Refused { status: 404, .. }) => Ok(false),
+            found => Ok(found?),
+        }
+    }
+
+    pub(super) async fn assert_schema(
+        &self,
+        exists: bool,
+        subject: Option<&str>,
+        id: Option<i32>,
+    ) -> Result<()> {
+        if self.has_schema(subject, id).await? == exists {
+            return Ok(());
+        }
+        let which = subject
+            .map(|it| format!(" subject name {it}"))
+            .into_iter()
+            .chain(id.map(|it| format!(" id {it}")));
+        Err(Error::Assertion(format!(
+            "Schema with{} {}.",
+            String::from_iter(which),
+            if exists { "does not exist" } else { "exists" }
+        )))
+    }
+}
