@@ -3,6 +3,10 @@
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
 
+#[path = "sql/creators.rs"]
+mod creators;
+#[path = "sql/statements.rs"]
+mod statements;
 mod support;
 #[path = "sql/text_files.rs"]
 mod text_files;
