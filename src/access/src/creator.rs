@@ -8,7 +8,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_client::{Client, ClientError};
+use milena_client::{Client, ClientError, Configured};
 use milena_config::AuthorizerSettings;
 use milena_runtime::sync::Mutex;
 use milena_security::Principal;
@@ -35,8 +35,8 @@ pub struct Creator {
     basis: Basis,
 }
 
-/// Why the brokers allowed the work. They do not show their `super.users` and `allow.everyone.if.no.acl.found`, so a
-/// service that is not part of a node goes by this.
+/// Why the brokers allowed the work. Kafka's brokers hide the values of `super.users` and
+/// `allow.everyone.if.no.acl.found`, so a service that is not part of a node goes by this.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Basis {
     Acls,
@@ -102,17 +102,9 @@ impl Creators {
         let creator = |basis| Creator { principal: principal.clone(), has_scram, basis };
         let Some(acls) = &snapshot.acls else { return Ok(Some(creator(Basis::Acls))) };
 
-        // A user who may do what no ACL allows, wherever we ask, is a super user.
-        let probes = probes(acls);
-        let grants = caller.grants(&probes).await?;
-        let open = assumed_authorizer(&creator(Basis::OpenTopics));
-        if probes.iter().all(|probe| grants.allows(probe))
-            && first_missing(&open, acls, principal, &probes).is_some()
-            && self.authorizer.as_ref().is_none_or(|known| known.is_super_user(principal))
-        {
+        if self.is_super_user(caller, principal, acls).await? {
             return Ok(Some(creator(Basis::SuperUser)));
         }
-
         for basis in [Basis::Acls, Basis::OpenTopics] {
             if self.verdict(&snapshot, &creator(basis), needs).is_ok() {
                 return Ok(Some(creator(basis)));
@@ -135,6 +127,44 @@ impl Creators {
                 Ok(()) | Err(Denial::Unavailable(_)) => {}
                 Err(denial) => return denial,
             }
+        }
+    }
+
+    /// Without the brokers' settings, a super user is one who may do everything that we ask about, although no ACL
+    /// allows some of it.
+    async fn is_super_user(
+        &self,
+        caller: &Caller,
+        principal: &Principal,
+        acls: &Acls,
+    ) -> Result<bool, Denial> {
+        if let Some(known) = &self.authorizer {
+            return Ok(known.is_super_user(principal));
+        }
+
+        let probes = probes(acls);
+        let grants = caller.grants(&probes).await?;
+        if !probes.iter().all(|probe| grants.allows(probe)) {
+            return Ok(false);
+        }
+        let for_other_users = Authorizer::new(None::<String>, self.may_allow_everyone().await?);
+        Ok(first_missing(&for_other_users, acls, principal, &probes).is_some())
+    }
+
+    /// False only if `allow.everyone.if.no.acl.found` is certainly off. On a cluster without ACLs, nothing else tells
+    /// a super user. Brokers list the key if it is set, even where they hide its value.
+    async fn may_allow_everyone(&self) -> Result<bool, Denial> {
+        let cluster = self.client.describe_cluster().await.map_err(|error| unavailable(&error))?;
+        let Some(broker) = cluster.brokers.into_keys().next() else { return Ok(true) };
+        let settings = match self.client.settings(Configured::Broker(broker)).await {
+            Ok(settings) => settings,
+            Err(error) if error.code().is_some_and(|code| !code.is_retriable()) => return Ok(true),
+            Err(error) => return Err(unavailable(&error)),
+        };
+
+        match settings.iter().find(|setting| setting.name == "allow.everyone.if.no.acl.found") {
+            Some(setting) => Ok(setting.value.as_deref() != Some("false")),
+            None => Ok(false),
         }
     }
 
