@@ -2,6 +2,8 @@
 //! of its state. Also the queries on plain topics that need a real broker.
 
 use std::fs;
+use std::io::{Read, Write};
+use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::Duration;
@@ -96,6 +98,32 @@ fn an_assertion_waits_for_longer_than_a_request_may_take() {
     });
     assert_eq!(node.sql("ASSERT TOPIC late TIMEOUT 90 SECONDS").unwrap(), "The assertion holds.\n");
     creator.join().unwrap();
+}
+
+#[test]
+fn assertions_that_still_wait_do_not_keep_out_a_new_one() {
+    let scratch = Scratch::new("sql-assert-many");
+    let node = Node::start(scratch.path(), "", &[]);
+    node.sql(ORDERS).unwrap();
+
+    let body = r#"{"ksql":"ASSERT TOPIC never TIMEOUT 1 HOURS;"}"#;
+    let address = node.url.trim_start_matches("http://");
+    let mut connections = Vec::new();
+    for _ in 0..101 {
+        let mut connection = TcpStream::connect(address).unwrap();
+        let head = format!("POST /ksql HTTP/1.1\r\nHost: {address}\r\nConnection: close");
+        write!(connection, "{head}\r\nContent-Length: {}\r\n\r\n{body}", body.len()).unwrap();
+        connection.set_nonblocking(true).unwrap();
+        connections.push(connection);
+    }
+
+    let mut answered = wait_for("an answer", || connections.iter().find(|one| one.peek(&mut [0]).is_ok()));
+    let mut answer = String::new();
+    answered.set_nonblocking(false).unwrap();
+    answered.read_to_string(&mut answer).unwrap();
+    assert!(answer.contains("100 newer requests wait"), "{answer}");
+
+    assert_eq!(node.sql("ASSERT TOPIC orders TIMEOUT 1 HOURS").unwrap(), "The assertion holds.\n");
 }
 
 #[test]

@@ -1,12 +1,15 @@
 //! `ASSERT TOPIC` and `ASSERT SCHEMA`, which wait until something exists or is gone.
 
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use milena_client::registry::{RegistryError, Version};
+use milena_runtime::select;
+use milena_runtime::sync::oneshot::{self, error::TryRecvError};
 use milena_schema::SchemaId;
 use milena_sql_core::ast::{Properties, Statement};
 
-use super::Server;
+use super::{Server, WAITING_REQUESTS_MAX};
 use crate::catalogue::define::{With, topic_name};
 use crate::error::{Error, Result, refuse};
 use crate::services::Services;
@@ -24,6 +27,48 @@ pub fn timeout_of(statement: &Statement) -> Option<Duration> {
             timeout_ms.map(|millis| Duration::from_millis(millis.max(0).unsigned_abs()))
         }
         _ => None,
+    }
+}
+
+/// The requests that have a `TIMEOUT`, the oldest first.
+#[derive(Default)]
+pub(super) struct WaitingRequests(VecDeque<oneshot::Receiver<()>>);
+
+/// The place of one request among them.
+pub(super) struct Place(oneshot::Sender<()>);
+
+impl WaitingRequests {
+    /// If all places are taken, the oldest request loses its own. Over HTTP/1.1 the server does not see that a client
+    /// has gone, so refusing the new request would let abandoned ones block all others for hours.
+    pub fn admit(&mut self) -> Place {
+        self.0.retain_mut(|request| request.try_recv() == Err(TryRecvError::Empty));
+        if self.0.len() >= WAITING_REQUESTS_MAX {
+            self.0.pop_front();
+        }
+
+        let (sender, receiver) = oneshot::channel();
+        self.0.push_back(receiver);
+        Place(sender)
+    }
+}
+
+impl Place {
+    /// Runs the `execution` of `statement`, unless the place is lost. Only a wait is interrupted: a statement that
+    /// changes something runs to its end.
+    pub async fn run<T>(
+        &mut self,
+        statement: &Statement,
+        execution: impl Future<Output = Result<T>>,
+    ) -> Result<T> {
+        if timeout_of(statement).is_none() && !self.0.is_closed() {
+            return execution.await;
+        }
+        select! {
+            () = self.0.closed() => Err(Error::Unavailable(format!(
+                "{WAITING_REQUESTS_MAX} newer requests wait in ASSERT statements, so this one is given up."
+            ))),
+            result = execution => result,
+        }
     }
 }
 

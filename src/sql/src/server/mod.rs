@@ -19,7 +19,6 @@ pub use headless::QueriesFile;
 use milena_access::{Caller, ClusterLogin, Creators};
 use milena_client::registry::Registry;
 use milena_client::{ClientConfig, Producer, ProducerConfig};
-use milena_runtime::sync::Semaphore;
 use milena_runtime::{Lane, Runtime, Shared};
 
 use crate::catalogue::Catalogue;
@@ -47,8 +46,7 @@ pub struct Server {
     log: Log,
     tables: Arc<Tables>,
     creators: Creators,
-    /// For the requests that wait in `ASSERT` statements.
-    waiting: Arc<Semaphore>,
+    waiting: Shared<asserts::WaitingRequests>,
     /// The persistent queries, by their application ids.
     running: Shared<BTreeMap<String, Arc<queries::Running>>>,
     /// The queries that clients wait for, by their ids.
@@ -93,7 +91,7 @@ impl Server {
             this: this.clone(),
             tables: Arc::new(Tables::new(runtime, settings.table_cache_bytes)),
             creators: Creators::new(&cluster.client, settings.authorizer.as_ref()),
-            waiting: Arc::new(Semaphore::new(WAITING_REQUESTS_MAX)),
+            waiting: runtime.shared(asserts::WaitingRequests::default()),
             settings,
             producer: Producer::new(&cluster.client, ProducerConfig::default()),
             log: Log::new(&cluster.client, topic),

@@ -7,8 +7,9 @@ use milena_sql_core::ast::Statement;
 use milena_sql_core::{Context, Parsed, parse};
 use serde_json::{Map, Value as Json, json};
 
+use super::asserts::Place;
 use super::results::Shape;
-use super::{Server, WAITING_REQUESTS_MAX, timeout_of};
+use super::{Server, timeout_of};
 use crate::catalogue::Catalogue;
 use crate::error::{Error, Result, refuse};
 use crate::settings::{Session, check_key, is_ignored, properties_of};
@@ -80,20 +81,18 @@ impl Server {
         };
         let may_wait = statements.iter().any(|parsed| timeout_of(&parsed.statement).is_some());
         let Some(this) = self.this.upgrade().filter(|_| may_wait) else {
-            return self.execute_all(statements, session, &caller).await;
+            return self.execute_all(statements, session, &caller, None).await;
         };
 
         // A TIMEOUT may be longer than an HTTP request can otherwise take.
-        let Ok(permit) = self.waiting.clone().try_acquire_owned() else {
-            let message = format!("{WAITING_REQUESTS_MAX} requests wait in ASSERT statements already.");
-            return Err(Error::Unavailable(message));
-        };
+        let place = self.waiting.with_now(|waiting| waiting.admit());
         let (response, sender) = deferred(&self.runtime);
         self.runtime.spawn(Lane::Data, "sql waiting request", async move {
-            let answer = this.execute_all(statements, session, &caller).await;
+            let off_lane = this.cluster.off_lane.clone();
+            let execution = async move { this.execute_all(statements, session, &caller, Some(place)).await };
+            let answer = off_lane.drive(execution).await;
             // sending fails if the client has gone
             _ = sender.send(answer.unwrap_or_else(|error| statement_error(&error, "", Vec::new())));
-            drop(permit);
         });
         Ok(response)
     }
@@ -103,12 +102,18 @@ impl Server {
         statements: Vec<Parsed>,
         mut session: Session,
         caller: &Caller,
+        mut place: Option<Place>,
     ) -> Result<Response> {
         let request_warnings = session.take_warnings();
 
         let mut entities = Vec::new();
         for parsed in &statements {
-            match self.execute(parsed, &mut session, caller).await {
+            let execution = self.execute(parsed, &mut session, caller);
+            let result = match &mut place {
+                Some(place) => place.run(&parsed.statement, execution).await,
+                None => execution.await,
+            };
+            match result {
                 Ok(entity) => entities.extend(entity.map(|mut entity| {
                     entity["statementText"] = json!(shown(parsed));
                     if entity["warnings"].is_null() {
