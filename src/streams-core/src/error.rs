@@ -93,12 +93,20 @@ impl std::error::Error for TaskError {}
 pub(crate) struct Fault {
     pub kind: ErrorKind,
     pub message: Box<str>,
+    /// A topic would not accept the record.
+    pub is_refusal: bool,
 }
 
 impl Fault {
     #[cold]
     pub fn new(kind: ErrorKind, message: impl fmt::Display) -> Fault {
-        Fault { kind, message: message.to_string().into() }
+        Fault { kind, message: message.to_string().into(), is_refusal: false }
+    }
+
+    #[cold]
+    pub fn refusal(topic: &str, reason: &str) -> Fault {
+        let message = format!("the topic {topic} does not accept the result: {reason}");
+        Fault { is_refusal: true, ..Fault::new(ErrorKind::Serialization, message) }
     }
 }
 

@@ -34,7 +34,9 @@ pub use store::{
     Changelog, ChangelogRecord, Entry, KeyValueView, MemoryStore, Read, SessionView, Store, StoreSpec,
     WindowView,
 };
-pub use task::{Counters, ErrorPolicy, Input, OnError, Output, Progress, Task, TaskOptions};
+pub use task::{
+    Counters, ErrorPolicy, Input, LimitsByTopic, OnError, Output, Progress, Task, TaskOptions, TopicLimits,
+};
 pub use topology::{Repartition, Source, Subtopology, Topology};
 pub use window::{
     JoinWindows, SessionWindows, SlidingWindows, TimeWindows, WINDOWS_PER_RECORD_MAX, Window, Windowed,

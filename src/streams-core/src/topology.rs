@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use milena_types::TopicName;
 
-use crate::data::Data;
-use crate::error::QueryError;
+use crate::data::{Data, Message};
+use crate::error::{Origin, QueryError};
 use crate::operator::Operator;
 use crate::store::{KeyValueView, SessionView, StoreSpec, WindowView};
 
@@ -23,7 +23,30 @@ pub(crate) struct Plan {
     pub stores: Vec<Arc<StoreSpec>>,
     pub subtopologies: Vec<Subtopology>,
     pub global_stores: Vec<StoreSpec>,
+    pub options: Options,
 }
+
+/// What a builder is told about the topology as a whole.
+#[derive(Clone, Default)]
+pub(crate) struct Options {
+    pub keeps_time_order: bool,
+    pub on_skip: Option<SkipListener>,
+    pub tracer: Option<Tracer>,
+}
+
+impl Plan {
+    pub fn report_skip(&self, warning: &str) {
+        match &self.options.on_skip {
+            Some(listener) => listener(warning),
+            None => tracing::warn!("{warning}"),
+        }
+    }
+}
+
+pub(crate) type SkipListener = Arc<dyn Fn(&str) + Send + Sync>;
+
+/// From a repartition topic and one of its records to the record of a source topic that has led to it.
+pub(crate) type Tracer = Arc<dyn Fn(&TopicName, &Message) -> Option<Origin> + Send + Sync>;
 
 #[derive(Clone)]
 pub(crate) struct Node {
@@ -51,6 +74,14 @@ pub struct Subtopology {
     pub(crate) nodes: Vec<usize>,
 }
 
+impl Subtopology {
+    /// The changelogs and repartition topics that it writes.
+    pub fn internal_outputs(&self) -> impl Iterator<Item = &TopicName> {
+        let changelogs = self.stores.iter().filter_map(|store| store.changelog.as_ref());
+        changelogs.map(|changelog| &changelog.topic).chain(&self.repartition_sinks)
+    }
+}
+
 /// A topic that a subtopology reads.
 #[derive(Clone, Debug)]
 pub struct Source {
@@ -58,6 +89,8 @@ pub struct Source {
     pub topic: TopicName,
     /// `None` if the user creates the topic.
     pub repartition: Option<Repartition>,
+    /// Whether its records fill a table, or are the right side of a join of two streams.
+    pub is_looked_up: bool,
     pub(crate) node: usize,
 }
 
@@ -90,6 +123,16 @@ impl Topology {
     /// The stores of global tables. Each is filled from all partitions of its topic with [`StoreSpec::restore`].
     pub fn global_stores(&self) -> &[StoreSpec] {
         &self.0.global_stores
+    }
+
+    /// Whether it was built with [`Builder::keep_time_order`](crate::Builder::keep_time_order).
+    pub fn keeps_time_order(&self) -> bool {
+        self.0.options.keeps_time_order
+    }
+
+    /// Passes a warning about a skipped record to [`Builder::on_skip`](crate::Builder::on_skip), or else to the log.
+    pub fn report_skip(&self, warning: &str) {
+        self.0.report_skip(warning);
     }
 
     /// The operators, topics and stores as text for people.

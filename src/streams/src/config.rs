@@ -61,7 +61,7 @@ pub struct StreamsConfig {
     pub on_deserialization_error: Handler,
     /// `processing.exception.handler`: for errors of the application's functions.
     pub on_processing_error: Handler,
-    /// `production.exception.handler`: for output that cannot be serialised, or exceeds `max_request_bytes`.
+    /// `production.exception.handler`: for output that cannot be serialised, or that its topic does not accept.
     pub on_production_error: Handler,
     /// `errors.dead.letter.queue.topic.name`.
     pub dead_letter_topic: Option<TopicName>,

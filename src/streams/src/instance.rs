@@ -13,6 +13,7 @@ use crate::config::Budget;
 use crate::control::Control;
 use crate::error::Setback;
 use crate::fetcher::Fetcher;
+use crate::limits::KnownLimits;
 use crate::metrics::Reports;
 use crate::state::State;
 use crate::{StreamsConfig, StreamsError};
@@ -34,6 +35,7 @@ pub(crate) struct Instance {
     pub(crate) reports: Shared<Reports>,
     /// The number of partitions of each topic that was described.
     pub(crate) partitions: Shared<BTreeMap<TopicName, i32>>,
+    pub(crate) limits: Shared<KnownLimits>,
     /// The committed offsets in repartition topics, below which the records have not been deleted yet.
     pub(crate) purgeable: Shared<BTreeMap<TopicPartition, Offset>>,
 }
@@ -58,6 +60,10 @@ pub(crate) fn store_name(task: Option<&TaskId>, spec: &StoreSpec) -> String {
 impl Instance {
     pub(crate) fn job(&self, name: &'static str, work: impl Future<Output = ()> + Send + 'static) -> Job {
         Job(self.runtime.spawn(Lane::Data, name, work))
+    }
+
+    pub(crate) fn keeps_time_order(&self) -> bool {
+        self.topology.keeps_time_order() && self.config.max_task_idle.is_some()
     }
 
     /// The subtopology of a task, with its index.

@@ -10,11 +10,13 @@
 //! (`restore`), feeds them records (`fetcher`) and commits their output, changelogs and offsets together. The stores
 //! (`state`) belong to the instance. Everything goes through `milena-runtime`, so it also runs in the simulator.
 
+mod backlog;
 mod config;
 mod control;
 mod error;
 mod fetcher;
 mod instance;
+mod limits;
 mod membership;
 mod metrics;
 mod query;
@@ -25,6 +27,7 @@ mod streams;
 mod thread;
 mod topics;
 
+pub use backlog::until_caught_up;
 pub use config::{Guarantee, Handler, StreamsConfig};
 pub use error::StreamsError;
 pub use metrics::{Metrics, Role, Status, StoreMetrics, TaskMetrics};

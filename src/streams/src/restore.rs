@@ -66,6 +66,7 @@ async fn prepare_once(instance: &Instance, client: &Client, task: &TaskId) -> Re
     if sources.is_empty() {
         return Err(Setback::Retry("no source topic has its partition yet".to_owned()));
     }
+    instance.load_limits(part).await?;
     // after this, no transaction of an earlier owner can commit, so the ends of the changelogs come second
     let partitions = sources.iter().map(|(_, at)| at.clone()).collect();
     let committed = client.stable_offsets(instance.topology.application_id(), &partitions).await?;

@@ -10,9 +10,10 @@ use milena_streams_core::Topology;
 use crate::control::Control;
 use crate::fetcher::Fetcher;
 use crate::instance::Instance;
+use crate::limits::KnownLimits;
 use crate::metrics::{Reports, ThreadReport};
 use crate::state::{State, StateOptions};
-use crate::{Metrics, Status, StreamsConfig, StreamsError, restore, thread, topics};
+use crate::{Handler, Metrics, Status, StreamsConfig, StreamsError, restore, thread, topics};
 
 /// One instance of an application. All instances with the same application id share its tasks.
 ///
@@ -80,6 +81,7 @@ impl Streams {
             reports: runtime
                 .shared(Reports { threads: vec![ThreadReport::default(); threads], ..Reports::default() }),
             partitions: runtime.shared(BTreeMap::new()),
+            limits: runtime.shared(KnownLimits::default()),
             purgeable: runtime.shared(BTreeMap::new()),
             client,
             topology,
@@ -173,6 +175,9 @@ async fn run(instance: Arc<Instance>, threads: usize, off_lane: Option<OffLane>,
         instance.job("streams-purge", instance.clone().purge()),
         instance.job("streams-topics", instance.clone().watch_topics()),
     ];
+    if instance.config.on_production_error == Handler::Continue {
+        jobs.push(instance.job("streams-limits", instance.clone().watch_limits()));
+    }
     for spec in instance.topology.global_stores() {
         jobs.push(instance.job("streams-global", restore::follow_global(instance.clone(), spec.clone())));
     }

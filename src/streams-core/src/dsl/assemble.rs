@@ -6,7 +6,7 @@ use std::sync::Arc;
 use milena_types::TopicName;
 
 use super::graph::{Graph, topic_configs};
-use crate::operator::{JoinKind, Operator};
+use crate::operator::{JoinKind, Operator, Side};
 use crate::serdes::Codec;
 use crate::topology::{Plan, Repartition, Source, Subtopology, Topology};
 
@@ -19,9 +19,9 @@ pub(super) fn assemble(mut graph: Graph) -> Result<Topology, String> {
     keep_null_keys_for_joins(&mut graph);
     let subtopologies = divide(&graph)?;
     let global_stores = graph.stores.iter().filter(|store| store.global).cloned().collect();
-    let Graph { application_id, nodes, stores, .. } = graph;
+    let Graph { application_id, nodes, stores, options, .. } = graph;
     let stores = stores.into_iter().map(Arc::new).collect();
-    Ok(Topology(Arc::new(Plan { application_id, nodes, stores, subtopologies, global_stores })))
+    Ok(Topology(Arc::new(Plan { application_id, nodes, stores, subtopologies, global_stores, options })))
 }
 
 fn check_serdes(user: &str, keys: &Codec, values: &Codec) -> Result<(), String> {
@@ -143,6 +143,17 @@ fn groups(graph: &Graph) -> Vec<usize> {
     (0..links.len()).map(|node| root(&links, node)).collect()
 }
 
+/// Whether the first stateful operator after `source` is a table, or the right side of a join of two streams.
+fn is_looked_up(graph: &Graph, source: usize) -> bool {
+    let mut node = &graph.nodes[source];
+    while node.stores.is_empty()
+        && let Some(child) = node.children.first()
+    {
+        node = &graph.nodes[*child];
+    }
+    matches!(node.operator, Operator::TableStore(_) | Operator::StreamJoin(_, Side::Right))
+}
+
 fn divide(graph: &Graph) -> Result<Vec<Subtopology>, String> {
     let mut parts = BTreeMap::<usize, Subtopology>::new();
     let configs =
@@ -154,7 +165,13 @@ fn divide(graph: &Graph) -> Result<Vec<Subtopology>, String> {
             Operator::Source(source) => {
                 let repartition =
                     source.repartition.map(|partitions| Repartition { partitions, configs: configs.clone() });
-                part.sources.push(Source { topic: source.topic.clone(), repartition, node: at });
+                let is_looked_up = is_looked_up(graph, at);
+                part.sources.push(Source {
+                    topic: source.topic.clone(),
+                    repartition,
+                    is_looked_up,
+                    node: at,
+                });
             }
             Operator::Sink(sink) if sink.source.is_some() => {
                 _ = part.repartition_sinks.insert(sink.topic.clone())

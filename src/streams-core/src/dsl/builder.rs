@@ -4,16 +4,18 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::assemble::assemble;
+use super::erase::Function;
 use super::flow::Flow;
 use super::graph::Graph;
 use super::options::{Materialized, StoreOptions};
 use super::stream::Stream;
 use super::table::Table;
 use crate::data::Data;
-use crate::error::TopologyError;
+use crate::error::{Origin, TopologyError};
 use crate::processor::{Handle, KeyValueStore, SessionStore, WindowStore};
 use crate::serdes::{Codec, Serde};
 use crate::store::{Changelog, Layout, Segments, SlotKind};
@@ -38,6 +40,27 @@ impl Builder {
     /// start with Kafka's serdes.
     pub fn default_serde<T: Data>(&self, serde: Serde<T>) {
         self.0.borrow_mut().defaults.push(serde.codec);
+    }
+
+    /// Keeps the order of time across repartition topics, so that a join over a backlog gives the same results every
+    /// time. A task then waits for records that are on their way to it, and the tasks of a thread that write the same
+    /// repartition topic merge their inputs. It has no effect with `max.task.idle.ms=-1`, or in the test driver.
+    pub fn keep_time_order(&self) {
+        self.0.borrow_mut().options.keeps_time_order = true;
+    }
+
+    /// Gives `listener` the warning about each record that is skipped, in place of the log.
+    pub fn on_skip(&self, listener: impl Fn(&str) + Function) {
+        self.0.borrow_mut().options.on_skip = Some(Arc::new(listener));
+    }
+
+    /// Makes errors and warnings name the record of a source topic, also behind a repartition topic and for an update
+    /// that a cache has held back. `trace` gets a repartition topic and a value in it, which must tell its origin.
+    pub fn trace_origins<V: Data>(&self, trace: impl Fn(&str, &V) -> Option<Origin> + Function) {
+        self.0.borrow_mut().options.tracer = Some(Arc::new(move |topic, message| {
+            let value = message.value.get().or(message.old.get())?;
+            trace(topic.as_str(), value)
+        }));
     }
 
     /// Reads a topic as a stream of independent records. A topology reads each topic once.

@@ -11,7 +11,7 @@ use crate::operator::{Getter, Operator, Source, Values};
 use crate::processor::Handle;
 use crate::serdes::{Codec, Serde};
 use crate::store::{Changelog, Layout, SlotKind, StoreSpec};
-use crate::topology::Node;
+use crate::topology::{Node, Options};
 
 /// The changelog of a window store is kept this much longer than the store: `windowstore.changelog.additional.retention.ms`.
 const ADDITIONAL_RETENTION: i64 = 24 * 60 * 60 * 1000;
@@ -25,6 +25,7 @@ pub(super) struct Graph {
     pub defaults: Vec<Codec>,
     /// Topics that are joined.
     pub copartitioned: Vec<BTreeSet<TopicName>>,
+    pub options: Options,
     /// The first mistake. Building goes on, so that the methods of the DSL need not return errors.
     pub mistake: Option<String>,
     /// Kafka Streams numbers nodes and stores with one counter, and the numbers appear in the names of topics.
@@ -52,6 +53,7 @@ impl Graph {
             stores: Vec::new(),
             defaults: vec![string, long, bytes, Serde::integer().codec, Serde::double().codec],
             copartitioned: Vec::new(),
+            options: Options::default(),
             mistake: None,
             next_number: 0,
         };

@@ -149,8 +149,9 @@ impl Aggregate {
         let value = (self.folds.add)(&message.key, &message.value, aggregate);
         // the old sessions must stay if the new one cannot be written
         if !near.is_empty() {
-            let spec = &context.stores[self.store].spec;
-            spec.values.to_vec(&spec.topic, &value)?;
+            let state = &mut context.stores[self.store];
+            state.select_window(merged);
+            state.encode(value.any(), merged.end)?;
         }
         for (session, (old, _)) in near {
             if merged == alone {

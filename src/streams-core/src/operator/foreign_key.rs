@@ -182,6 +182,7 @@ impl ForeignJoin {
         if !message.key.is_null() {
             let key = [&self.prefix(&message.key)?, subscription.key].concat();
             let stored = (instruction >= ANSWER_ALWAYS).then(|| [&time.to_be_bytes()[..], &bytes].concat());
+            context.stores[self.subscriptions].check_size(&key, stored.as_deref())?;
             context.stores[self.subscriptions].put_raw(&key, stored.as_deref(), time);
         }
         context.emitted.extend(answers.then_some(response));

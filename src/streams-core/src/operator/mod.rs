@@ -92,6 +92,20 @@ pub(crate) enum Operator {
 }
 
 impl Operator {
+    /// The other operators have no stores, or only read them.
+    pub fn may_write_stores(&self) -> bool {
+        matches!(
+            self,
+            Operator::Aggregate(_)
+                | Operator::TableStore(_)
+                | Operator::TableAggregate(_)
+                | Operator::StreamJoin(..)
+                | Operator::ForeignJoin(_, ForeignStep::Register)
+                | Operator::Suppress(_)
+                | Operator::Processor(_)
+        )
+    }
+
     pub async fn process(&self, context: &mut Context, message: Message) -> Result<(), Fault> {
         match self {
             Operator::Source(_) | Operator::Merge | Operator::Processor(_) => {

@@ -104,8 +104,7 @@ impl StreamJoin {
         state.select_slot(Slot { time: message.timestamp, tail: state.sequence & i64::from(i32::MAX) });
         let Some(value) = message.value.any() else {
             // Kafka Streams logs a tombstone, and the retention does not count from it
-            state.erase(message.timestamp);
-            return Ok(());
+            return state.erase(message.timestamp);
         };
         state.write(Some(value), message.timestamp, &[])?;
         if message.timestamp < state.horizon() {
@@ -161,6 +160,7 @@ impl StreamJoin {
         let mut list = vec![VARIABLE_SIZE];
         list.put_i32(length(items.len()));
         items.iter().for_each(|item| put_nullable(&mut list, Some(item)));
+        state.check_size(&key, Some(&list))?;
         state.put_raw(&key, Some(&list), time);
         state.emitted = if state.emitted < 0 { time } else { state.emitted.min(time) };
         state.front = state.front.min(time);

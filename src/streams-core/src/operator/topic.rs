@@ -137,6 +137,17 @@ impl Sink {
                 Some(context.freeze())
             }
         };
+        if let Some(limits) = context.limits.get(&self.topic) {
+            limits
+                .check(
+                    key.as_deref(),
+                    value.as_deref(),
+                    &message.headers,
+                    message.timestamp,
+                    context.wall_clock,
+                )
+                .map_err(|reason| Fault::refusal(self.topic.as_str(), &reason))?;
+        }
         let windowed = key.as_ref().filter(|_| self.keys.window_bytes > 0);
         let partition_key = windowed.map(|key| self.keys.partition_key(key));
         let Message { timestamp, headers, partition, .. } = message;

@@ -109,6 +109,7 @@ impl<K: Data, V: Data> ProcessorContext<'_, K, V> {
     }
 
     /// Where the record was read; `None` in a punctuation, and for an update that the cache has held back.
+    /// [`Builder::trace_origins`](crate::Builder::trace_origins) changes this.
     pub fn origin(&self) -> Option<Origin> {
         self.access.context.origin()
     }

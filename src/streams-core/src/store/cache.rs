@@ -5,6 +5,7 @@
 use milena_batch::Header;
 use siphasher::sip::SipHasher13;
 
+use crate::error::Origin;
 use crate::fields::{Fields, put_headers};
 
 const BUCKETS_MIN: usize = 16;
@@ -49,6 +50,8 @@ pub(super) struct Cache {
     seed: u64,
     buffer: Vec<u8>,
     items: Vec<Item>,
+    /// For each item, the origin of its last update. Empty unless the topology traces origins.
+    origins: Vec<Option<Origin>>,
     /// Open addressing; the length is 0 or a power of two, and at most half is used.
     buckets: Vec<Bucket>,
     updates: u64,
@@ -79,6 +82,7 @@ impl Cache {
     pub fn bytes(&self) -> usize {
         self.buffer.capacity()
             + self.items.capacity() * size_of::<Item>()
+            + self.origins.capacity() * size_of::<Option<Origin>>()
             + self.buckets.capacity() * size_of::<Bucket>()
     }
 
@@ -137,7 +141,14 @@ impl Cache {
         self.update(self.last)
     }
 
-    pub fn put(&mut self, key: &[u8], value: Option<&[u8]>, timestamp: i64, headers: &[Header]) {
+    pub fn put(
+        &mut self,
+        key: &[u8],
+        value: Option<&[u8]>,
+        timestamp: i64,
+        headers: &[Header],
+        origin: Option<&Origin>,
+    ) {
         self.scratch.clear();
         if !headers.is_empty() {
             put_headers(&mut self.scratch, headers);
@@ -160,6 +171,17 @@ impl Cache {
         (item.key, item.value, item.headers) = (key.len(), value.len(), self.scratch.len());
         (item.timestamp, item.update) = (timestamp, self.updates);
         self.last = index;
+
+        if origin.is_some() {
+            self.origins.resize(self.items.len(), None);
+        }
+        if let Some(kept) = self.origins.get_mut(index) {
+            *kept = origin.cloned();
+        }
+    }
+
+    pub fn origin(&self, index: usize) -> Option<Origin> {
+        self.origins.get(index)?.clone()
     }
 
     /// The next update to flush, as a number for `flushed`. After the last one, the cache is empty.

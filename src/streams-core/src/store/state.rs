@@ -11,7 +11,8 @@ use super::raw::Store;
 use super::segments::{KEY_AT, Segments, Slot};
 use super::spec::{ChangelogRecord, StoreSpec};
 use crate::data::{Datum, Message};
-use crate::error::Fault;
+use crate::error::{Fault, Origin};
+use crate::task::TopicLimits;
 use crate::window::Window;
 
 /// A value, which is null if there is none, and its timestamp, which is -1 if there is none.
@@ -32,6 +33,10 @@ pub(crate) struct State {
     pub front: i64,
     /// The changelog, if the test driver wants it.
     pub log: Option<Vec<ChangelogRecord>>,
+    /// What its changelog topic accepts.
+    pub limits: TopicLimits,
+    /// If the topology traces origins: that of the record which is being written.
+    pub origin: Option<Origin>,
     cache: Option<Cache>,
     /// The update of the cache that is being flushed.
     flushing: Option<usize>,
@@ -56,6 +61,8 @@ impl State {
             sequence: -1,
             front: 0,
             log: None,
+            limits: TopicLimits::default(),
+            origin: None,
             cache: None,
             flushing: None,
             newest: None,
@@ -152,13 +159,15 @@ impl State {
         found.into_iter().map(|(slot, value)| Ok((segments.window(slot), self.spec.value(&value)?))).collect()
     }
 
-    /// Sets the value of the selected key; `None` deletes it. The cache keeps `headers` for the flush.
-    pub fn write(
-        &mut self,
-        value: Option<&dyn Any>,
-        timestamp: i64,
-        headers: &[Header],
-    ) -> Result<(), Fault> {
+    /// Fails if the changelog would refuse the entry.
+    pub fn check_size(&self, key: &[u8], value: Option<&[u8]>) -> Result<(), Fault> {
+        self.limits
+            .check_size(Some(key), value, &[])
+            .map_err(|reason| Fault::refusal(&self.spec.topic, &reason))
+    }
+
+    /// Serialises a value for the selected key, and fails if it cannot be stored.
+    pub fn encode(&mut self, value: Option<&dyn Any>, timestamp: i64) -> Result<(), Fault> {
         self.value.clear();
         if let Some(value) = value {
             if self.spec.timestamped {
@@ -166,9 +175,20 @@ impl State {
             }
             self.spec.values.encode(&self.spec.topic, value, &mut self.value)?;
         }
+        self.check_size(&self.key, value.map(|_| &self.value[..]))
+    }
+
+    /// Sets the value of the selected key; `None` deletes it. The cache keeps `headers` for the flush.
+    pub fn write(
+        &mut self,
+        value: Option<&dyn Any>,
+        timestamp: i64,
+        headers: &[Header],
+    ) -> Result<(), Fault> {
+        self.encode(value, timestamp)?;
         let bytes = value.map(|_| &self.value[..]);
         match &mut self.cache {
-            Some(cache) => cache.put(&self.key, bytes, timestamp, headers),
+            Some(cache) => cache.put(&self.key, bytes, timestamp, headers, self.origin.as_ref()),
             None => put(&self.spec, &mut *self.raw, &mut self.log, (&self.key, bytes), timestamp),
         }
         if let Some(segments) = self.spec.segments().copied() {
@@ -184,8 +204,10 @@ impl State {
     }
 
     /// Deletes the selected key of a store without cache or index. Unlike `write`, it does not advance `observed`.
-    pub fn erase(&mut self, timestamp: i64) {
+    pub fn erase(&mut self, timestamp: i64) -> Result<(), Fault> {
+        self.check_size(&self.key, None)?;
         put(&self.spec, &mut *self.raw, &mut self.log, (&self.key, None), timestamp);
+        Ok(())
     }
 
     /// Writes an entry of a store whose operator has a format of its own.
@@ -222,6 +244,11 @@ impl State {
             headers: update.headers(),
             partition: None,
         }))
+    }
+
+    /// The origin of the update that is being flushed.
+    pub fn flushing_origin(&self) -> Option<Origin> {
+        self.cache.as_ref()?.origin(self.flushing?)
     }
 
     /// The update that is being flushed, for a dead letter.

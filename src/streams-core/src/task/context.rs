@@ -7,6 +7,7 @@ use bytes::{Bytes, BytesMut};
 use milena_batch::{Header, Record};
 use milena_types::TopicName;
 
+use super::limits::LimitsByTopic;
 use super::policy::{Counters, Skip};
 use crate::data::{Datum, Message};
 use crate::error::{Fault, Origin};
@@ -57,6 +58,8 @@ pub(crate) struct Context {
     pub wall_clock: i64,
     /// The record that is processed, and the position of its source.
     pub current: Option<(usize, Record)>,
+    /// If the topology traces origins: the record of a source topic that has led to the current work.
+    pub traced: Option<Origin>,
     /// The operator that runs.
     pub node: usize,
     pub stack: Vec<Step>,
@@ -66,6 +69,7 @@ pub(crate) struct Context {
     pub output_bytes: usize,
     pub counters: Counters,
     pub last_warning: Option<String>,
+    pub limits: Arc<LimitsByTopic>,
     pub scratch: Vec<u8>,
     pub arena: BytesMut,
 }
@@ -98,14 +102,31 @@ impl Context {
     }
 
     pub fn origin(&self) -> Option<Origin> {
+        if self.traced.is_some() {
+            return self.traced.clone();
+        }
         let (source, record) = self.current.as_ref()?;
         let topic = self.plan.subtopologies[self.subtopology].sources[*source].topic.clone();
         Some(Origin { topic, partition: self.partition, offset: record.offset.get() })
     }
 
     pub fn warn(&mut self, warning: String) {
-        tracing::warn!("{warning}");
+        self.plan.report_skip(&warning);
         self.last_warning = Some(warning);
+    }
+
+    /// Comes before the current operator writes a record with this timestamp to its stores. It fails if a changelog
+    /// would refuse the timestamp. That must be known first: a time far in the future closes all windows, and an
+    /// aggregate would keep it for all later updates.
+    pub fn prepare_stores(&mut self, timestamp: i64) -> Result<(), Fault> {
+        let origin = if self.plan.options.tracer.is_some() { self.origin() } else { None };
+        for store in &self.plan.nodes[self.node].stores {
+            let state = &mut self.stores[*store];
+            let checked = state.limits.check_timestamp(timestamp, self.wall_clock);
+            checked.map_err(|reason| Fault::refusal(&state.spec.topic, &reason))?;
+            state.origin.clone_from(&origin);
+        }
+        Ok(())
     }
 
     #[cold]

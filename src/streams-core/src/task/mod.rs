@@ -2,6 +2,7 @@
 //! wait only for its stores.
 
 mod context;
+mod limits;
 mod policy;
 mod progress;
 
@@ -13,6 +14,7 @@ use milena_batch::Record;
 
 pub use context::Output;
 pub(crate) use context::{Context, Step};
+pub use limits::{LimitsByTopic, TopicLimits};
 pub(crate) use policy::Skip;
 pub use policy::{Counters, ErrorPolicy, OnError};
 pub use progress::Progress;
@@ -127,6 +129,7 @@ impl Task {
             stream_time: options.progress.stream_time,
             wall_clock: options.wall_clock,
             current: None,
+            traced: None,
             node: 0,
             stack: Vec::new(),
             emitted: Vec::new(),
@@ -134,6 +137,7 @@ impl Task {
             output_bytes: 0,
             counters: Counters::default(),
             last_warning: None,
+            limits: Arc::default(),
             scratch: Vec::new(),
             arena: BytesMut::new(),
         };
@@ -185,6 +189,14 @@ impl Task {
         (context.node, context.wall_clock) = (node, wall_clock);
         context.current = Some((input.source, input.record));
         context.counters.processed += 1;
+
+        let source = &self.plan.subtopologies[context.subtopology].sources[input.source];
+        if let (Some(trace), Some(_), Ok(message)) =
+            (&self.plan.options.tracer, &source.repartition, &input.parsed)
+        {
+            context.traced = trace(&source.topic, message);
+        }
+
         match input.parsed {
             Ok(message) if message.timestamp < 0 => context.skip(Skip::InvalidTimestamp(message.timestamp)),
             Ok(message) => {
@@ -231,7 +243,14 @@ impl Task {
             }
             let result = if let Some(Step { node, message, resumed }) = self.context.stack.pop() {
                 self.context.node = node;
-                match &self.plan.nodes[node].operator {
+                let operator = &self.plan.nodes[node].operator;
+                let prepared = if !resumed && operator.may_write_stores() {
+                    self.context.prepare_stores(message.timestamp)
+                } else {
+                    Ok(())
+                };
+                match operator {
+                    _ if prepared.is_err() => prepared,
                     Operator::Processor(_) => self.call_processor(Ok(message)).await,
                     operator if resumed => operator.resume(&mut self.context, message).await,
                     operator => operator.process(&mut self.context, message).await,
@@ -241,6 +260,7 @@ impl Task {
             } else if let Some(store) = self.store_to_flush() {
                 let wants = !self.plan.nodes[self.context.node].children.is_empty();
                 let update = self.context.stores[store].flush_next(wants).await;
+                self.context.traced = self.context.stores[store].flushing_origin();
                 update.map(|message| self.context.emitted.extend(message))
             } else {
                 return Ok(());
@@ -265,6 +285,7 @@ impl Task {
     fn due_timer(&mut self) -> Option<(Timer, i64)> {
         let context = &mut self.context;
         context.current = None;
+        context.traced = None;
         let clock = self.punctuating.take()?;
         let time = if clock == Clock::StreamTime { context.stream_time } else { context.wall_clock };
         let (timer, node) = context.timers.take_due(clock, time)?;
@@ -300,6 +321,8 @@ impl Task {
             OnError::Continue => context.warn(format!("{error}; the record is skipped")),
             OnError::DeadLetter(topic) => {
                 let (key, value, timestamp, mut headers) = match context.current.clone() {
+                    // the topic for dead letters would probably refuse the record too
+                    _ if fault.is_refusal => (None, None, context.wall_clock, Vec::new()),
                     Some((_, record)) => (record.key, record.value, record.timestamp.get(), record.headers),
                     None => match context.stores.iter().find_map(State::flushing) {
                         Some(update) => (Some(update.key), update.value, context.stream_time, Vec::new()),
@@ -338,6 +361,25 @@ impl Task {
             let (stores, seed) = (&mut self.context.stores, self.options.hash_seed);
             self.cached.iter().for_each(|(_, store)| stores[*store].enable_cache(seed));
         }
+    }
+
+    /// From now on, a record that an output topic or a changelog would refuse is a serialization error.
+    pub fn set_limits(&mut self, limits: &Arc<LimitsByTopic>) {
+        if Arc::ptr_eq(&self.context.limits, limits) {
+            return;
+        }
+        for state in &mut self.context.stores {
+            let changelog = state.spec.changelog.as_ref();
+            state.limits =
+                changelog.and_then(|changelog| limits.get(&changelog.topic)).copied().unwrap_or_default();
+        }
+        self.context.limits = limits.clone();
+    }
+
+    /// Ends the task, and returns its stores by name. Updates in the cache are lost unless `flush` came first.
+    pub fn into_stores(self) -> BTreeMap<String, Box<dyn Store>> {
+        let used = self.context.stores.into_iter().filter(|state| state.spec.used);
+        used.map(|state| (state.spec.name.clone(), state.raw)).collect()
     }
 
     /// The memory that the cache holds.

@@ -17,6 +17,7 @@ use milena_types::{ErrorCode, Instant};
 use super::choice::{Choice, choose};
 use super::input::Reader;
 use super::outbox::Outbox;
+use super::upstream::Upstream;
 use super::writer::Unit;
 use crate::error::Setback;
 use crate::fetcher::Fetcher;
@@ -26,8 +27,8 @@ use crate::state::{Changes, Claim, View};
 use crate::{Handler, Role, StreamsError};
 
 /// A task gives way to the others after about this time, or this many records.
-const SLICE_TIME: Duration = Duration::from_millis(5);
-const SLICE_RECORDS_MAX: usize = 2048;
+pub(super) const SLICE_TIME: Duration = Duration::from_millis(5);
+pub(super) const SLICE_RECORDS_MAX: usize = 2048;
 /// The default of `offset.metadata.max.bytes`.
 const METADATA_MAX: usize = 4096;
 
@@ -37,6 +38,7 @@ pub(super) struct Tools {
     pub(super) fetcher: Fetcher,
     /// Wakes the thread.
     pub(super) wake: Arc<Notify>,
+    pub(super) upstream: Upstream,
     pub(super) outbox: Outbox,
     pub(super) codecs: Codecs,
 }
@@ -53,9 +55,9 @@ struct OwnStore {
 
 pub(super) struct ActiveTask {
     id: TaskId,
-    subtopology: usize,
+    pub(super) subtopology: usize,
     task: Task,
-    readers: Vec<Reader>,
+    pub(super) readers: Vec<Reader>,
     stores: Vec<OwnStore>,
     /// Whether there is something to commit.
     pub(super) is_dirty: bool,
@@ -132,28 +134,17 @@ impl ActiveTask {
     ) -> Result<Option<Instant>, Setback> {
         let start = tools.instance.runtime.now();
         let (now, wall) = (start.monotonic, start.wall.get());
-        if self.task.next_punctuation().is_some_and(|due| due <= wall) {
-            self.is_dirty = true;
-            self.task.punctuate(wall).await.map_err(failed)?;
-            self.pass_on(tools, unit, None).await?;
-        }
+        self.begin_turn(tools, unit, wall).await?;
         let (full, until) = (self.uncommitted_bytes() + room, now.after(SLICE_TIME));
         for _ in 0..SLICE_RECORDS_MAX {
             self.fill(tools).await?;
             let heads = self.readers.iter_mut().map(|reader| reader.head(now));
-            let index = match choose(heads, tools.instance.config.max_task_idle, now) {
-                Choice::Input(index) => index,
+            match choose(heads, tools.instance.config.max_task_idle, now) {
+                Choice::Input(index) => self.process_next(index, tools, unit, wall).await?,
                 Choice::Wait(until) => {
-                    let after = |due: i64| {
-                        now.after(Duration::from_millis(due.saturating_sub(wall).max(0).cast_unsigned()))
-                    };
-                    return Ok(until.into_iter().chain(self.task.next_punctuation().map(after)).min());
+                    return Ok(until.into_iter().chain(self.next_punctuation(now, wall)).min());
                 }
-            };
-            let Some(input) = self.readers[index].take() else { break };
-            self.is_dirty = true;
-            self.task.process(input, wall).await.map_err(failed)?;
-            self.pass_on(tools, unit, Some(index)).await?;
+            }
             if self.uncommitted_bytes() >= full || tools.instance.runtime.clock.now() >= until {
                 break;
             }
@@ -161,30 +152,71 @@ impl ActiveTask {
         Ok(Some(now))
     }
 
-    async fn fill(&mut self, tools: &mut Tools) -> Result<(), Setback> {
-        for reader in &mut self.readers {
-            let before = reader.position();
-            match reader.fill(&self.task, &mut tools.codecs) {
-                Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
-                    let source =
-                        &tools.instance.topology.subtopologies()[self.subtopology].sources[reader.source];
-                    let (at, why) =
-                        (reader.at.clone(), format!("no longer has offset {}", reader.position()));
-                    let offset = Box::pin(reset_offset(&tools.instance, source, &at, &why)).await?;
-                    tracing::warn!("{at} {why}, so task {} continues at offset {offset}", self.id);
-                    *reader = Reader::new(
-                        reader.source,
-                        at.clone(),
-                        tools.fetcher.open(at, offset, &tools.wake),
-                        offset,
-                    );
-                }
-                result => {
-                    result.map_err(|error| StreamsError::unreadable(&reader.at, reader.position(), error))?
-                }
-            }
-            self.is_dirty |= reader.position() != before;
+    /// Takes over new limits, and runs the wall-clock punctuations that are due.
+    pub(super) async fn begin_turn(
+        &mut self,
+        tools: &mut Tools,
+        unit: &mut Unit<'_>,
+        wall: i64,
+    ) -> Result<(), Setback> {
+        self.task.set_limits(&tools.instance.limits());
+        if self.task.next_punctuation().is_some_and(|due| due <= wall) {
+            self.is_dirty = true;
+            self.task.punctuate(wall).await.map_err(failed)?;
+            self.pass_on(tools, unit, None).await?;
         }
+        Ok(())
+    }
+
+    /// `wall` is the wall clock at the time `now`.
+    pub(super) fn next_punctuation(&self, now: Instant, wall: i64) -> Option<Instant> {
+        let due = self.task.next_punctuation()?;
+        Some(now.after(Duration::from_millis(due.saturating_sub(wall).max(0).cast_unsigned())))
+    }
+
+    /// Processes the next record of the reader at `index`.
+    pub(super) async fn process_next(
+        &mut self,
+        index: usize,
+        tools: &mut Tools,
+        unit: &mut Unit<'_>,
+        wall: i64,
+    ) -> Result<(), Setback> {
+        let Some(input) = self.readers[index].take() else { return Ok(()) };
+        self.is_dirty = true;
+        self.task.process(input, wall).await.map_err(failed)?;
+        self.pass_on(tools, unit, Some(index)).await
+    }
+
+    pub(super) async fn fill(&mut self, tools: &mut Tools) -> Result<(), Setback> {
+        for index in 0..self.readers.len() {
+            self.fill_reader(index, tools).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn fill_reader(&mut self, index: usize, tools: &mut Tools) -> Result<(), Setback> {
+        let reader = &mut self.readers[index];
+        let before = reader.position();
+        match reader.fill(&self.task, &mut tools.codecs) {
+            Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
+                let source =
+                    &tools.instance.topology.subtopologies()[self.subtopology].sources[reader.source];
+                let (at, why) = (reader.at.clone(), format!("no longer has offset {}", reader.position()));
+                let offset = Box::pin(reset_offset(&tools.instance, source, &at, &why)).await?;
+                tracing::warn!("{at} {why}, so task {} continues at offset {offset}", self.id);
+                *reader = Reader::new(
+                    reader.source,
+                    at.clone(),
+                    tools.fetcher.open(at, offset, &tools.wake),
+                    offset,
+                );
+            }
+            result => {
+                result.map_err(|error| StreamsError::unreadable(&reader.at, reader.position(), error))?
+            }
+        }
+        self.is_dirty |= reader.position() != before;
         Ok(())
     }
 
@@ -231,7 +263,7 @@ impl ActiveTask {
         if instance.config.on_production_error == Handler::Fail {
             return Err(failed(error));
         }
-        tracing::warn!("{error}; the record is skipped");
+        instance.topology.report_skip(&format!("{error}; the record is skipped"));
         self.refused.serialization_errors += 1;
         if let Some(topic) = instance.config.dead_letter_topic.clone() {
             let (timestamp, headers) = (instance.runtime.clock.wall().get(), error.headers());
@@ -264,13 +296,21 @@ impl ActiveTask {
         unit: &mut Unit<'_>,
     ) -> Result<(), Setback> {
         let (stream_time, max) = (self.task.stream_time(), tools.instance.config.max_request_bytes);
-        let time = if stream_time < 0 { tools.instance.runtime.clock.wall().get() } else { stream_time };
+        let wall = tools.instance.runtime.clock.wall().get();
         let Some(OwnStore { spec, view, committing, delivery, .. }) = self.stores.get_mut(index) else {
             return Ok(());
         };
         *committing = view.take_changes();
         let Some(changelog) = &spec.changelog else { return Ok(()) };
         let at = TopicPartition { topic: changelog.topic.clone(), partition: self.id.partition };
+
+        // for entries without a time of their own; the stream time also follows records that were skipped for theirs
+        let limits = tools.instance.limits().get(&changelog.topic).copied().unwrap_or_default();
+        let time = match limits.nearest_timestamp(stream_time, wall) {
+            accepted if accepted == stream_time && stream_time >= 0 => stream_time,
+            _ => wall,
+        };
+
         let (mut records, mut bytes) = (Vec::new(), 0);
         for (key, value) in committing.table.shared_entries() {
             let Some(record) = spec.to_changelog(&key, value.as_ref()) else { continue };

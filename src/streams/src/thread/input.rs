@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 
 use milena_batch::{Batch, Codecs, Limits, Record, Records};
 use milena_client::{ClientError, Offset, TopicPartition};
+use milena_runtime::Runtime;
 use milena_streams_core::{Input, Task};
 use milena_types::Instant;
 
@@ -24,6 +25,8 @@ pub(super) struct Reader {
     /// The offset after `batches`.
     fetched_to: Offset,
     drained_since: Option<Instant>,
+    /// The records below this offset existed at this time.
+    known_end: Option<(Offset, Instant)>,
 }
 
 impl Reader {
@@ -39,6 +42,7 @@ impl Reader {
             position,
             fetched_to: position,
             drained_since: None,
+            known_end: None,
         }
     }
 
@@ -85,6 +89,23 @@ impl Reader {
             None if self.lag() == Some(0) => Head::Drained(*self.drained_since.get_or_insert(now)),
             None => Head::Unfetched,
         }
+    }
+
+    pub(super) fn next_timestamp(&self) -> Option<i64> {
+        self.head.as_ref().map(Input::timestamp)
+    }
+
+    /// A time at which the partition already had the next record. It stays the same for a whole backlog.
+    pub(super) fn next_existed_at(&mut self, runtime: &Runtime) -> Instant {
+        if let Some((end, time)) = self.known_end
+            && self.head.as_ref().is_some_and(|head| head.offset() < end.get())
+        {
+            return time;
+        }
+        let end = self.feed.end().map_or(self.fetched_to, |end| end.max(self.fetched_to));
+        let now = runtime.clock.now();
+        self.known_end = Some((end, now));
+        now
     }
 
     /// Takes the next record. It counts as processed.

@@ -6,11 +6,14 @@
 mod active;
 mod choice;
 mod input;
+mod merge;
 mod outbox;
+mod upstream;
 mod writer;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use milena_batch::Codecs;
 use milena_client::{Client, CommittedOffsets, StreamsMemberConfig, TaskId, Tasks};
@@ -28,7 +31,11 @@ use crate::restore::{Prepared, prepare, stand_by};
 use crate::{Role, StreamsError, TaskMetrics, topics};
 use active::{ActiveTask, Tools};
 use outbox::Outbox;
+use upstream::Upstream;
 use writer::{Unit, Writer};
+
+/// The longest time between commits while a task waits for the commit of the tasks before it.
+const AWAITED_COMMIT_INTERVAL: Duration = Duration::from_millis(100);
 
 struct Thread {
     /// From 1.
@@ -43,8 +50,8 @@ struct Thread {
     /// The version of the topics with which the tasks were started.
     topics_version: u64,
     last_commit: Instant,
-    /// The index of the running task whose turn is next.
-    next_task: usize,
+    /// The index of the turn that was given last.
+    last_turn: usize,
     report: ThreadReport,
 }
 
@@ -61,7 +68,13 @@ pub(crate) async fn run(instance: Arc<Instance>, number: usize) {
     let mut thread = Thread::join(&instance, client, number, member_id);
     while !control.orders().is_stopping {
         thread.reassign();
-        if let Err(setback) = thread.cycle(&mut writer).await {
+        let limits = instance.limits();
+        if let Err(mut setback) = thread.cycle(&mut writer).await {
+            if let Setback::Fatal(error) = &setback
+                && instance.learn_from_refusal(error, &limits).await
+            {
+                setback = Setback::Retry(error.to_string());
+            }
             let is_last = control.orders().is_stopping && thread.running.values().any(|task| task.is_dirty);
             let setback = match setback {
                 Setback::Retry(reason) if is_last => StreamsError::LastCommit(reason).into(),
@@ -116,6 +129,7 @@ impl Thread {
             tools: Tools {
                 instance: instance.clone(),
                 fetcher: Fetcher::start(&client, instance.budget.inputs),
+                upstream: Upstream::start(instance, &wake),
                 wake,
                 outbox: Outbox::new(instance),
                 codecs: Codecs::default(),
@@ -127,7 +141,7 @@ impl Thread {
             standby: BTreeMap::new(),
             topics_version: instance.control.orders().topics_version,
             last_commit: instance.runtime.clock.now(),
-            next_task: 0,
+            last_turn: 0,
             report: ThreadReport::default(),
         }
     }
@@ -220,9 +234,8 @@ impl Thread {
                 break;
             }
             self.start_restored_tasks()?;
-            let commit_at = self.last_commit.after(instance.config.commit_after());
-            let more_at = if orders.is_paused { None } else { self.work(&mut unit, commit_at).await? };
-            let commit_at = self.running.values().any(|task| task.is_dirty).then_some(commit_at);
+            let more_at = if orders.is_paused { None } else { self.work(&mut unit).await? };
+            let commit_at = self.running.values().any(|task| task.is_dirty).then(|| self.next_commit());
             let now = runtime.clock.now();
             if commit_at.is_some_and(|at| at <= now) || self.has_too_many_changes() {
                 break;
@@ -240,22 +253,59 @@ impl Thread {
         Ok(())
     }
 
+    fn next_commit(&self) -> Instant {
+        let interval = self.tools.instance.config.commit_after();
+        if self.tools.upstream.is_awaited() {
+            return self.last_commit.after(interval.min(AWAITED_COMMIT_INTERVAL));
+        }
+        self.last_commit.after(interval)
+    }
+
     /// Gives each task a turn, unless a commit has to come first. Returns when there is more to do.
-    async fn work(&mut self, unit: &mut Unit<'_>, commit_at: Instant) -> Result<Option<Instant>, Setback> {
-        let (instance, count) = (self.tools.instance.clone(), self.running.len());
+    async fn work(&mut self, unit: &mut Unit<'_>) -> Result<Option<Instant>, Setback> {
+        let instance = self.tools.instance.clone();
+        let commit_at = self.next_commit();
         let mut room = instance.budget.uncommitted.saturating_sub(self.uncommitted_bytes());
-        let mut tasks: Vec<&mut ActiveTask> = self.running.values_mut().collect();
+
+        // To keep the order of time, tasks that write the same repartition topics share one turn. They wait for those
+        // of them that are still being restored.
+        let is_ordered = instance.keeps_time_order();
+        let shares_turn = |subtopology: usize| {
+            is_ordered && !instance.topology.subtopologies()[subtopology].repartition_sinks.is_empty()
+        };
+        let mut tasks = Vec::new();
+        for (id, task) in &mut self.running {
+            let is_incomplete = || self.starting.keys().any(|other| other.subtopology == id.subtopology);
+            if !(shares_turn(task.subtopology) && is_incomplete()) {
+                tasks.push(task);
+            }
+        }
+        let mut turns =
+            Vec::from_iter(tasks.chunk_by_mut(|one, other| {
+                one.subtopology == other.subtopology && shares_turn(one.subtopology)
+            }));
+
+        let uncommitted =
+            |turn: &[&mut ActiveTask]| turn.iter().map(|task| task.uncommitted_bytes()).sum::<usize>();
         let mut more_at = None;
-        for _ in 0..count {
-            self.next_task = (self.next_task + 1) % count;
-            let task = &mut tasks[self.next_task];
-            let before = task.uncommitted_bytes();
+        for _ in 0..turns.len() {
+            self.last_turn = (self.last_turn + 1) % turns.len();
+            let turn = &mut *turns[self.last_turn];
+            let before = uncommitted(turn);
+
             self.membership.set_busy(Some(instance.runtime.clock.now()));
-            more_at = task.work(&mut self.tools, unit, room).await?.into_iter().chain(more_at).min();
+            let turn_more_at = if is_ordered {
+                merge::work_in_order(turn, &mut self.tools, unit, room).await?
+            } else {
+                turn[0].work(&mut self.tools, unit, room).await?
+            };
             self.membership.set_busy(None);
-            room = room.saturating_sub(task.uncommitted_bytes().saturating_sub(before));
+
+            more_at = turn_more_at.into_iter().chain(more_at).min();
+            room = room.saturating_sub(uncommitted(turn).saturating_sub(before));
             let now = instance.runtime.clock.now();
-            if task.is_dirty && (now >= commit_at || room == 0) && more_at.is_some_and(|at| at <= now) {
+            let is_dirty = turn.iter().any(|task| task.is_dirty);
+            if is_dirty && (now >= commit_at || room == 0) && more_at.is_some_and(|at| at <= now) {
                 break;
             }
         }

@@ -1,0 +1,115 @@
+//! Waits until an application has processed what its topics hold. It looks only at the ends of the topics and at the
+//! committed offsets of the group, so it does not matter which instances do the work.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use milena_client::{Client, ClientError, Isolation, Offset, OffsetSpec, TopicName, TopicPartition};
+use milena_streams_core::{Source, Topology};
+use milena_types::ErrorCode;
+
+/// The pause between two looks at the committed offsets doubles from the first to the second.
+const POLL_MIN: Duration = Duration::from_millis(5);
+const POLL_MAX: Duration = Duration::from_millis(100);
+
+/// Returns when the application has processed and committed the records that its source topics have now, and what
+/// these cause in its repartition topics. In a foreign-key join, the last responses may still be on their way.
+///
+/// It waits for as long as no instance runs. The wait can be cancelled.
+pub async fn until_caught_up(client: &Client, topology: &Topology) -> Result<(), ClientError> {
+    let mut walk = Walk { topology, visited: BTreeSet::new(), order: Vec::new() };
+    for source in topology.subtopologies().iter().flat_map(|part| &part.sources) {
+        walk.visit(source);
+    }
+    until_processed(client, topology.application_id(), &walk.order).await
+}
+
+/// The sources whose records lead to the repartition topic `topic`, upstream first. In a foreign-key join, records go
+/// round in a circle, so the topic itself can be among them.
+pub(crate) fn upstream_of<'a>(topology: &'a Topology, topic: &TopicName) -> Vec<&'a Source> {
+    let mut walk = Walk { topology, visited: BTreeSet::new(), order: Vec::new() };
+    walk.visit_writers_of(topic);
+    walk.order
+}
+
+struct Walk<'a> {
+    topology: &'a Topology,
+    visited: BTreeSet<&'a TopicName>,
+    order: Vec<&'a Source>,
+}
+
+impl<'a> Walk<'a> {
+    fn visit(&mut self, source: &'a Source) {
+        if self.visited.insert(&source.topic) {
+            self.visit_writers_of(&source.topic);
+            self.order.push(source);
+        }
+    }
+
+    fn visit_writers_of(&mut self, topic: &TopicName) {
+        for part in self.topology.subtopologies() {
+            if part.repartition_sinks.contains(topic) {
+                part.sources.iter().for_each(|source| self.visit(source));
+            }
+        }
+    }
+}
+
+/// Waits until the group has committed the end of each source in turn. An offset is committed only after the output
+/// for it is written, so the end of the next source includes that output.
+pub(crate) async fn until_processed(
+    client: &Client,
+    group: &str,
+    sources: &[&Source],
+) -> Result<(), ClientError> {
+    for source in sources {
+        let ends = ends_of(client, source).await?;
+        let mut pause = POLL_MIN;
+        while !has_committed(client, group, &ends).await? {
+            client.runtime().sleep(pause).await;
+            pause = (pause * 2).min(POLL_MAX);
+        }
+    }
+    Ok(())
+}
+
+async fn has_committed(
+    client: &Client,
+    group: &str,
+    ends: &BTreeMap<TopicPartition, Offset>,
+) -> Result<bool, ClientError> {
+    let committed = match client.committed_offsets(&[group]).await?.remove(group).transpose() {
+        Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => None,
+        answer => answer?,
+    };
+    let committed = committed.unwrap_or_default();
+    Ok(ends.iter().all(|(at, end)| committed.get(at).map_or(Offset::ZERO, |found| found.offset) >= *end))
+}
+
+/// The end of each partition.
+pub(crate) async fn ends_of(
+    client: &Client,
+    source: &Source,
+) -> Result<BTreeMap<TopicPartition, Offset>, ClientError> {
+    let is_repartition = source.repartition.is_some();
+    let cluster = match client.describe_topics(std::slice::from_ref(&source.topic)).await {
+        // the group has not created it yet
+        Err(error) if is_repartition && error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {
+            return Ok(BTreeMap::new());
+        }
+        described => described?,
+    };
+    let mut partitions = BTreeSet::new();
+    for partition in cluster.topics.get(&source.topic).into_iter().flat_map(|info| info.partitions.keys()) {
+        partitions.insert(TopicPartition { topic: source.topic.clone(), partition: *partition });
+    }
+
+    // In a repartition topic, committed output can lie behind the open transaction of another thread, or still wait
+    // for its marker. Those transactions end soon, unlike one that a foreign producer has open in a source topic.
+    let isolation = if is_repartition { Isolation::ReadUncommitted } else { Isolation::ReadCommitted };
+    let mut ends = BTreeMap::new();
+    for (at, end) in client.partition_offsets(&partitions, OffsetSpec::Latest, isolation).await? {
+        ends.insert(at, end?.offset);
+    }
+    Ok(ends)
+}

@@ -1,0 +1,129 @@
+//! Finds out what the output topics and changelogs accept, so that tasks can skip a record that a broker would refuse.
+//! It does nothing unless `production.exception.handler` is `continue`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_client::{ClientError, ConfigSetting, Configured, ProduceError, TopicName, TransactionError};
+use milena_streams_core::{LimitsByTopic, Subtopology, TopicLimits};
+use milena_types::ErrorCode;
+
+use crate::instance::Instance;
+use crate::{Handler, StreamsError};
+
+/// How often the limits are read again.
+const RELOAD_INTERVAL: Duration = Duration::from_secs(60);
+/// The same after a result was skipped, since someone may be about to raise a limit.
+const RELOAD_INTERVAL_AFTER_SKIP: Duration = Duration::from_secs(2);
+
+#[derive(Default)]
+pub(crate) struct KnownLimits {
+    by_topic: Arc<LimitsByTopic>,
+    /// For topics whose settings the user may not read: what the refusals of brokers suggest.
+    assumed: TopicLimits,
+}
+
+fn limits_of(settings: &[ConfigSetting]) -> TopicLimits {
+    let text = |name: &str| settings.iter().find(|setting| setting.name == name)?.value.as_deref();
+    let bytes = |name: &str| text(name).and_then(|text| text.parse().ok()).unwrap_or(usize::MAX);
+    let millis = |name: &str| text(name).and_then(|text| text.parse().ok()).unwrap_or(i64::MAX);
+
+    let mut limits = TopicLimits::default();
+    limits.max_message_bytes = bytes("max.message.bytes").min(bytes("segment.bytes"));
+    limits.is_compacted = text("cleanup.policy").is_some_and(|policy| policy.contains("compact"));
+    if text("message.timestamp.type") != Some("LogAppendTime") {
+        limits.timestamp_before_max_ms = millis("message.timestamp.before.max.ms");
+        limits.timestamp_after_max_ms = millis("message.timestamp.after.max.ms");
+    }
+    limits
+}
+
+impl Instance {
+    pub(crate) fn limits(&self) -> Arc<LimitsByTopic> {
+        self.limits.with_now(|known| known.by_topic.clone())
+    }
+
+    /// Comes before a task of the subtopology starts.
+    pub(crate) async fn load_limits(&self, part: &Subtopology) -> Result<(), ClientError> {
+        if self.config.on_production_error == Handler::Fail {
+            return Ok(());
+        }
+        let topics = Vec::from_iter(part.internal_outputs().chain(&part.sinks));
+        for topic in topics {
+            if !self.limits().contains_key(topic) {
+                self.read_limits(topic).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn read_limits(&self, topic: &TopicName) -> Result<(), ClientError> {
+        let mut limits = match self.client.settings(Configured::Topic(topic.as_str())).await {
+            Ok(settings) => limits_of(&settings),
+            Err(error) if error.is_denied() => {
+                if !self.limits().contains_key(topic) {
+                    tracing::warn!("a record that {topic} refuses may stop the instance: {error}");
+                }
+                let mut assumed = self.limits.with_now(|known| known.assumed);
+                // repartition topics are never compacted, and changelogs always have keys
+                assumed.is_compacted &=
+                    self.topology.subtopologies().iter().any(|part| part.sinks.contains(topic));
+                assumed
+            }
+            Err(error) => return Err(error),
+        };
+        limits.max_request_bytes = self.config.max_request_bytes;
+        limits.compression = self.config.compression;
+
+        self.limits.with_now(|known| {
+            if known.by_topic.get(topic) != Some(&limits) {
+                Arc::make_mut(&mut known.by_topic).insert(topic.clone(), limits);
+            }
+        });
+        Ok(())
+    }
+
+    async fn reload_limits(&self) {
+        for topic in self.limits().keys() {
+            if let Err(error) = self.read_limits(topic).await {
+                tracing::warn!("the limits of {topic} may be outdated: {error}");
+            }
+        }
+    }
+
+    /// Notices limits that were changed.
+    pub(crate) async fn watch_limits(self: Arc<Instance>) {
+        let mut loaded_at = self.runtime.clock.now();
+        loop {
+            self.runtime.sleep(RELOAD_INTERVAL_AFTER_SKIP).await;
+            let has_skipped =
+                self.reports.with_now(|reports| reports.totals().records.serialization_errors > 0);
+            if has_skipped || self.runtime.clock.now().since(loaded_at) >= RELOAD_INTERVAL {
+                self.reload_limits().await;
+                loaded_at = self.runtime.clock.now();
+            }
+        }
+    }
+
+    /// If `error` says that a broker has refused a record, the limits were wrong. Returns whether they have changed
+    /// since `used`, so that the next attempt may skip the record.
+    pub(crate) async fn learn_from_refusal(&self, error: &StreamsError, used: &LimitsByTopic) -> bool {
+        let StreamsError::Write(TransactionError::Produce(ProduceError::Refused { code, .. })) = error else {
+            return false;
+        };
+        let default = TopicLimits::of_default_topic();
+        let mut assumed = self.limits.with_now(|known| known.assumed);
+        match code {
+            ErrorCode::InvalidTimestamp => assumed.timestamp_after_max_ms = default.timestamp_after_max_ms,
+            ErrorCode::InvalidRecord => assumed.is_compacted = true,
+            ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge => {
+                assumed.max_message_bytes = default.max_message_bytes;
+            }
+            _ => return false,
+        }
+        self.limits.with_now(|known| known.assumed = assumed);
+
+        self.reload_limits().await;
+        *self.limits() != *used
+    }
+}
