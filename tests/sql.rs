@@ -13,6 +13,11 @@ mod text_files;
 #[path = "sql/time_limits.rs"]
 mod time_limits;
 
+#[path = "sql/persistent.rs"]
+mod persistent;
+#[path = "sql/test_files.rs"]
+mod test_files;
+
 use std::io::Write;
 use std::process::Stdio;
 

@@ -34,4 +34,4 @@ pub use query::{Event, ResultColumn};
 pub use sandbox::Sandbox;
 pub use server::{QueriesFile, Server};
 pub use settings::{Session, Settings};
-pub use shell::{Shell, statements};
+pub use shell::{SCRIPT_DEPTH_MAX, Shell, statements};

@@ -2,7 +2,7 @@
 //!
 //! Servers append without a lock. If two statements conflict, the later one fails when it is applied, on every server.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -32,6 +32,16 @@ pub struct Log {
     catalogue: Shared<Arc<Catalogue>>,
     pub outcomes: Shared<BTreeMap<i64, Outcome>>,
     pub changed: Signal,
+    authors: Shared<Authors>,
+}
+
+/// Tells the entries that other servers append while this one runs from the rest.
+#[derive(Default)]
+struct Authors {
+    /// The end of the log when it was first read.
+    first_end: Option<i64>,
+    /// The offsets of the latest entries that this server has appended.
+    own: BTreeSet<i64>,
 }
 
 impl Log {
@@ -45,6 +55,7 @@ impl Log {
             catalogue,
             outcomes,
             changed: Signal::new(),
+            authors: runtime.shared(Authors::default()),
         }
     }
 
@@ -113,6 +124,7 @@ impl Log {
             isolation: Isolation::ReadCommitted,
             ..Default::default()
         };
+        self.authors.with_now(|authors| _ = authors.first_end.get_or_insert(end.get()));
         let mut next = self.next.lock().await;
         if *next < end {
             // published only at the end, so that queries that were terminated long ago do not start
@@ -127,6 +139,14 @@ impl Log {
             self.changed.raise();
         }
         Ok(self.catalogue())
+    }
+
+    /// Whether another server has appended the entry at `offset` since this one has started. For a moment, that can
+    /// also seem so for an entry whose append has not returned yet.
+    pub fn is_news_from_another_server(&self, offset: i64) -> bool {
+        self.authors.with_now(|authors| {
+            authors.first_end.is_some_and(|end| offset >= end) && !authors.own.contains(&offset)
+        })
     }
 
     fn apply(&self, catalogue: &mut Catalogue, record: &Record) {
@@ -157,6 +177,12 @@ impl Log {
         let record =
             ProducerRecord::new(self.topic.clone(), command.encode()).key(serde_json::json!(id).to_string());
         let offset = producer.send(record.partition(PARTITION)).await?.await?.offset.map_or(-1, Offset::get);
+        self.authors.with_now(|authors| {
+            authors.own.insert(offset);
+            if authors.own.len() > OUTCOMES_MAX {
+                authors.own.pop_first();
+            }
+        });
         self.catch_up().await?;
         match self.outcomes.with_now(|outcomes| outcomes.get(&offset).cloned()) {
             Some((_, outcome)) => Ok((offset, outcome?)),

@@ -12,7 +12,7 @@ use milena_streams::Topology;
 use crate::catalogue::{Applied, Catalogue, Command, Persistent, Source, define};
 use crate::error::{Result, refuse};
 use crate::format::{Format, KnownSchemas, Part, Writer, infer};
-use crate::plan::{Plan, RowWriter, Surroundings, Target, topology};
+use crate::plan::{KeyComparison, Plan, RowWriter, Surroundings, Target, topology};
 use crate::services::Services;
 use crate::settings::Properties;
 
@@ -228,6 +228,7 @@ pub async fn rehearse(
     let mut command =
         Command { statement: parsed.expanded.clone(), properties: properties.clone(), ..Command::default() };
     let (mut statement, mut after) = (parsed.statement.clone(), catalogue.clone());
+    command.key_comparison = KeyComparison::Values;
     if let Statement::CreateSource(create) = &parsed.statement
         && catalogue.skip_existing(&create.name, create.if_not_exists, create.or_replace).is_none()
     {

@@ -315,6 +315,7 @@ impl Settings {
             config.set(key, &streams_value(value)).map_err(|error| Error::new(error.to_string()))?;
         }
         config.on_production_error = Handler::Continue;
+        config.on_deserialization_error = Handler::Continue;
         Ok(config)
     }
 }

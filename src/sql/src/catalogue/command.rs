@@ -5,6 +5,7 @@ use milena_sql_core::ast::{SourceKind, Statement};
 use serde_json::{Value, json};
 
 use super::kind_name;
+use crate::plan::KeyComparison;
 use crate::settings::{Properties, properties_of};
 
 /// A statement with everything that its effect depends on.
@@ -12,6 +13,8 @@ use crate::settings::{Properties, properties_of};
 pub struct Command {
     /// Variables are replaced, and columns from the registry are written out.
     pub statement: String,
+    /// The topics and stores of its query depend on this.
+    pub key_comparison: KeyComparison,
     pub properties: Properties,
     /// Topics, partitions and offsets where a new query starts, unless that is at the beginning.
     pub start_offsets: Vec<(String, i32, i64)>,
@@ -30,6 +33,7 @@ impl Command {
     pub fn encode(&self) -> String {
         let mut command = json!({
             "statement": self.statement,
+            "comparesKeyValues": self.key_comparison == KeyComparison::Values,
             "streamsProperties": self.properties,
             "originalProperties": {},
             "startOffsets": self.start_offsets,
@@ -48,6 +52,7 @@ impl Command {
 
     pub fn decode(bytes: &[u8]) -> Option<Command> {
         let mut json: Value = serde_json::from_slice(bytes).ok()?;
+        let compares_values = json["comparesKeyValues"] == true;
         let mut properties = properties_of(&json["originalProperties"]);
         properties.retain(|key, _| key.starts_with("ksql.persistence.default.format."));
         properties.extend(properties_of(&json["streamsProperties"]));
@@ -60,6 +65,7 @@ impl Command {
             is_from_file: json["fromQueriesFile"] == true,
             statement: json["statement"].as_str()?.to_owned(),
             properties,
+            key_comparison: if compares_values { KeyComparison::Values } else { KeyComparison::Bytes },
             foreign_query_id: json["plan"]["queryPlan"]["queryId"].as_str().map(str::to_owned),
             checked_topics: serde_json::from_value(json["checkedTopics"].take()).unwrap_or_default(),
             start_offsets: serde_json::from_value(json["startOffsets"].take()).unwrap_or_default(),

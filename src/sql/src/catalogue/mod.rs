@@ -17,7 +17,7 @@ pub use source::{KeyWindow, PSEUDO_COLUMNS, Source, SourceColumn, kind_name};
 
 use crate::error::{Result, refuse};
 use crate::permissions::inputs;
-use crate::plan::{Plan, Purpose};
+use crate::plan::{KeyComparison, Plan, Purpose};
 use crate::settings::Properties;
 
 const QUERY_ID_MAX: usize = 120;
@@ -93,6 +93,11 @@ impl Catalogue {
     pub fn plan(&self, query: &Query, purpose: Purpose) -> Result<Plan> {
         let relations = [&query.from].into_iter().chain(query.joins.iter().map(|join| &join.right));
         Plan::new(query, relations.map(|it| self.source(&it.name)).collect::<Result<_>>()?, purpose)
+    }
+
+    fn persistent_plan(&self, query: &Query, comparison: KeyComparison) -> Result<Plan> {
+        let sources = inputs(query).map(|name| self.source(name)).collect::<Result<_>>()?;
+        Plan::comparing(query, sources, Purpose::Persistent, comparison)
     }
 
     pub fn readers<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a Arc<Persistent>> {
@@ -229,7 +234,11 @@ impl Catalogue {
         if let Some(skip) = self.skip_existing(&create.name, create.if_not_exists, create.or_replace) {
             return skip;
         }
-        let plan = self.plan(&create.query, Purpose::Persistent)?;
+        // a replacement goes on with the topics and stores of the old query
+        let replaced = self.writers(&create.name.text).find(|query| !query.is_insert);
+        let key_comparison = replaced.map_or(command.key_comparison, |old| old.command.key_comparison);
+        let command = &Command { key_comparison, ..command.clone() };
+        let plan = self.persistent_plan(&create.query, key_comparison)?;
         let sink = Arc::new(define::derived(create, &plan, &command.statement, &command.properties)?);
         self.check_upgrade(&sink)?;
         let (prefix, mut command) =
@@ -318,7 +327,8 @@ impl Catalogue {
             id,
             sequence,
             command: command.clone(),
-            plan,
+            // it has the same columns, but may have other internal topics
+            plan: Arc::new(self.persistent_plan(query, command.key_comparison)?),
             sink,
             is_insert: true,
             is_paused: false,

@@ -69,16 +69,15 @@ impl Processor<Bytes, Bytes> for Parse {
                     learn_schema(&*self.around.services, id, &mut self.known).await?
                 }
                 Err(Unread::Invalid(why)) => {
-                    self.around
-                        .problems
-                        .report(format_args!("{}-{partition} offset {offset}: {why}", origin.topic));
+                    self.around.problems.report(format_args!("{origin} is skipped: {why}"));
                     return Ok(());
                 }
             }
         };
         let key = match &self.rekey {
             Some((exprs, writer)) => {
-                writer.write(&self.around.problems.eval_all(exprs, &row, &self.around.services.env()))
+                let problems = self.around.problems.of_record(origin);
+                writer.write(&problems.eval_all(exprs, &row, &self.around.services.env()))
             }
             None => record.key,
         };
@@ -127,13 +126,20 @@ impl Finish {
             columns,
             keeps_key,
             known,
-            around: around.clone(),
+            around: Surroundings { problems: around.problems.of_results(plan), ..around.clone() },
         })
     }
 
     /// The values of the select list. Without a row, only those of the key and the window are known.
-    fn select(&self, key: Option<&[u8]>, bounds: Option<[i64; 2]>, row: Option<&Row>) -> Result<Row, Unread> {
-        let (plan, env, problems) = (&self.plan, self.around.services.env(), &self.around.problems);
+    fn select(
+        &self,
+        key: Option<&[u8]>,
+        bounds: Option<[i64; 2]>,
+        row: Option<&Row>,
+        problems: &Problems,
+    ) -> Result<Row, Unread> {
+        let plan = &self.plan;
+        let env = self.around.services.env();
         let mut selected =
             row.map_or_else(|| vec![Value::Null; plan.select.len()], |it| plan.project(it, &env, problems));
         let is_complete =
@@ -146,12 +152,13 @@ impl Finish {
             let mut blank = vec![Value::Null; plan.width + plan.table_functions.len()];
             let slots = plan.inputs[0].source.slots(ColumnRole::Key);
             slots.iter().zip(keys).for_each(|(slot, value)| blank[*slot] = value);
-            let is_known = exprs.iter().flat_map(BoundExpr::columns).all(|slot| slots.contains(slot));
-            keys = exprs
-                .iter()
-                .filter(|_| is_known)
-                .map(|expr| expr.eval(&blank, &env).unwrap_or_default())
-                .collect();
+
+            // each part of the new key that needs only the old key is known
+            keys = Row::new();
+            for expr in exprs {
+                let is_known = expr.columns().iter().all(|slot| slots.contains(slot));
+                keys.push(if is_known { problems.eval(expr, &blank, &env) } else { Value::Null });
+            }
         }
         for (value, column) in selected.iter_mut().zip(&plan.select) {
             let bound = ["WINDOWSTART", "WINDOWEND"].iter().position(|name| *name == column.name);
@@ -164,11 +171,15 @@ impl Finish {
         Ok(selected)
     }
 
-    fn finish(&self, record: &StreamRecord<Bytes, Row>) -> Result<StreamRecord<Bytes, Bytes>, Unread> {
+    fn finish(
+        &self,
+        record: &StreamRecord<Bytes, Row>,
+        problems: &Problems,
+    ) -> Result<StreamRecord<Bytes, Bytes>, Unread> {
         let split = self.plan.window.zip(record.key.as_ref()).and_then(|(window, key)| window.split(key));
         let (key, bounds) =
             split.map_or((record.key.as_deref(), None), |(key, bounds)| (Some(key), Some(bounds)));
-        let selected = self.select(key, bounds, record.value.as_ref())?;
+        let selected = self.select(key, bounds, record.value.as_ref(), problems)?;
         let (mut timestamp, headers) = (record.timestamp, record.headers.clone());
         let Target::Source(_, writer) = &self.target else {
             let mut value = Vec::new();
@@ -214,11 +225,18 @@ impl Processor<Bytes, Row> for Finish {
         record: StreamRecord<Bytes, Row>,
         context: &mut ProcessorContext<'_, Bytes, Bytes>,
     ) -> Result<(), BoxError> {
+        // neither a group nor a record without a value has the columns that name a record
+        let is_unnamed = self.plan.grouping.is_some() || record.value.is_none();
+        let of_record = if is_unnamed { context.origin() } else { None };
+        let of_record = of_record.map(|origin| self.around.problems.of_record(origin));
+        let problems = of_record.as_ref().unwrap_or(&self.around.problems);
+
         loop {
-            match self.finish(&record) {
+            match self.finish(&record, problems) {
                 Ok(finished) => context.forward(finished),
                 Err(Unread::Invalid(why)) => {
-                    self.around.problems.report(format_args!("a result is skipped: {why}"))
+                    let row = record.value.as_deref().unwrap_or_default();
+                    problems.report_row(row, format_args!("the result is skipped: {why}"));
                 }
                 Err(Unread::NeedsSchema(id)) => {
                     learn_schema(&*self.around.services, id, &mut self.known).await?;

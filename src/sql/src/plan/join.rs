@@ -7,7 +7,7 @@ use milena_sql_core::ast::{
 };
 use milena_sql_core::{BoundExpr, Column, ColumnNames, Scope};
 
-use super::keys::KeyCodec;
+use super::keys::{KeyCodec, KeyComparison};
 use super::{Input, JoinStep, Plan, Rekey};
 use crate::catalogue::{KeyWindow, Source};
 use crate::error::{Result, refuse};
@@ -27,7 +27,7 @@ fn key_exprs(input: &Input) -> Vec<Expr> {
 }
 
 /// A plan that has only its inputs and joins, and the columns of its rows.
-pub fn join(query: &Query, sources: Vec<Arc<Source>>) -> Result<(Plan, Scope)> {
+pub fn join(query: &Query, sources: Vec<Arc<Source>>, comparison: KeyComparison) -> Result<(Plan, Scope)> {
     if query.joins.len() > JOINS_MAX {
         refuse!(query.at; "A query can have at most {JOINS_MAX} joins.");
     }
@@ -49,12 +49,13 @@ pub fn join(query: &Query, sources: Vec<Arc<Source>>) -> Result<(Plan, Scope)> {
         kind: source.kind,
         window: source.window,
         codec: KeyCodec::Topic(source.key_part()),
+        comparison,
         state: source.name.clone(),
         steps: vec![format!("SOURCE {} (topic {})", source.name, source.topic)],
     };
     if !query.joins.is_empty()
         && source.kind == SourceKind::Table
-        && !plan.codec.is_joinable()
+        && !plan.codec.is_joinable(comparison)
         && source.window.is_none()
     {
         let scope = Scope::new(columns.clone());
@@ -141,7 +142,7 @@ fn add(
     let (own, is_foreign) =
         (KeyCodec::Topic(source.key_part()), plan.kind == SourceKind::Table && !left_is_key);
     let is_usable = |codec: &KeyCodec, is_key| {
-        (is_key && (codec.is_joinable() || plan.window.is_some())).then(|| codec.clone())
+        (is_key && (codec.is_joinable(plan.comparison) || plan.window.is_some())).then(|| codec.clone())
     };
     let codec = match (is_usable(&plan.codec, left_is_key), is_usable(&own, right_is_key)) {
         (Some(left), _) if plan.kind == source.kind => left,

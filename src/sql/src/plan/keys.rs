@@ -2,10 +2,24 @@
 
 use bytes::Bytes;
 use milena_sql_core::{SqlType, Value};
+use milena_streams::{BoxError, Serde};
 
 use super::Row;
+use crate::catalogue::{KeyWindow, Source};
 use crate::error::Result;
 use crate::format::{Format, KnownSchemas, Part, Reader, Unread, Writer};
+
+/// When a query takes two keys in JSON, DELIMITED or PROTOBUF_NOSR for the same. These formats can spell a value in
+/// several ways: a `STRING` column reads both `1` and `"1"` as the same text.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum KeyComparison {
+    /// If they have the same bytes, unless they are JSON objects. A stored query that names no comparison has built its
+    /// topics and stores this way.
+    #[default]
+    Bytes,
+    /// If they have the same values. A join repartitions such keys, since each spelling has its own partition.
+    Values,
+}
 
 #[derive(Clone)]
 pub enum KeyCodec {
@@ -30,7 +44,10 @@ impl KeyCodec {
     }
 
     /// Whether the bytes of two sources can be compared. Schema ids differ, and so do the case and order of JSON fields.
-    pub fn is_joinable(&self) -> bool {
+    pub fn is_joinable(&self, comparison: KeyComparison) -> bool {
+        if comparison == KeyComparison::Values {
+            return self.is_canonical();
+        }
         let has_fields = |part: &Part| part.ty().contains(&|ty| matches!(ty, SqlType::Struct(_)));
         !self.uses_registry()
             && !matches!(self, KeyCodec::Topic(part) if part.encoding.format == Format::Json && has_fields(part))
@@ -59,6 +76,41 @@ impl KeyCodec {
     pub fn writer(&self) -> Result<KeyWriter> {
         let KeyCodec::Topic(part) = self else { return Ok(KeyWriter(None)) };
         Ok(KeyWriter(Some(Writer::new(part, None)?)))
+    }
+}
+
+/// The serde for keys of `source` that reach a store without a repartition topic. It writes each key in one spelling.
+/// `None` if they need none.
+pub fn respelling(source: &Source) -> Result<Option<Serde<Bytes>>> {
+    let part = source.key_part();
+    let codec = KeyCodec::Topic(part.clone());
+    if codec.is_canonical() || codec.uses_registry() || part.fields.is_empty() {
+        return Ok(None);
+    }
+    let respell =
+        Respell { reader: codec.reader()?, writer: Writer::new(&part, None)?, window: source.window };
+    Ok(Some(Serde::new(respell)))
+}
+
+struct Respell {
+    reader: KeyReader,
+    writer: Writer,
+    window: Option<KeyWindow>,
+}
+
+impl milena_streams::Format<Bytes> for Respell {
+    fn serialize(&self, _: &str, whole: &Bytes, out: &mut Vec<u8>) -> Result<(), BoxError> {
+        let key = self.window.and_then(|window| window.split(whole)).map_or(&whole[..], |(key, _)| key);
+        let values = self.reader.read(key, &KnownSchemas::new()).ok();
+        let respelled = values.and_then(|values| self.writer.write(&values).ok().flatten());
+
+        out.extend_from_slice(respelled.as_deref().unwrap_or(key));
+        out.extend_from_slice(&whole[key.len()..]);
+        Ok(())
+    }
+
+    fn deserialize(&self, _: &str, bytes: &[u8]) -> Result<Bytes, BoxError> {
+        Ok(Bytes::copy_from_slice(bytes))
     }
 }
 

@@ -6,6 +6,8 @@
 mod ends;
 mod join;
 mod keys;
+mod order;
+mod problems;
 mod record;
 mod select;
 mod steps;
@@ -16,14 +18,16 @@ use std::sync::Arc;
 
 pub use ends::{Surroundings, Target};
 use keys::KeyCodec;
+pub use keys::KeyComparison;
 use milena_sql_core::ast::{
     ColumnRole, Emit, Expr, ExprKind, JoinKind, Query, SourceKind, Window, WindowKind, Within,
 };
 use milena_sql_core::{
     Aggregate, BoundExpr, Scope, SqlType, TableFunction, Value, aggregate_calls, table_calls,
 };
+pub use order::{InputOrder, Rank};
+pub use problems::Problems;
 pub use record::{Raw, RowReader, RowWriter};
-pub use steps::Problems;
 pub use topology::topology;
 
 use crate::catalogue::{KeyWindow, Source, SourceColumn};
@@ -115,6 +119,7 @@ pub struct Plan {
     pub window: Option<KeyWindow>,
     /// The keys of the records that reach the select list, and how many columns they have.
     codec: KeyCodec,
+    comparison: KeyComparison,
     /// What its stores and internal topics depend on. A query can replace one with the same text.
     pub state: String,
     /// One line for each step, for `EXPLAIN`.
@@ -161,9 +166,19 @@ fn check_clauses(query: &Query, purpose: Purpose) -> Result<()> {
 impl Plan {
     /// `sources` are those of `FROM` and of each `JOIN`.
     pub fn new(query: &Query, sources: Vec<Arc<Source>>, purpose: Purpose) -> Result<Plan> {
+        Plan::comparing(query, sources, purpose, KeyComparison::Values)
+    }
+
+    /// The same for a stored query, whose topics and stores depend on `comparison`.
+    pub fn comparing(
+        query: &Query,
+        sources: Vec<Arc<Source>>,
+        purpose: Purpose,
+        comparison: KeyComparison,
+    ) -> Result<Plan> {
         check_clauses(query, purpose)?;
         let query = &select::unqualify_bounds(query);
-        let (mut plan, scope) = join::join(query, sources)?;
+        let (mut plan, scope) = join::join(query, sources, comparison)?;
         if purpose == Purpose::Scan {
             plan.kind = SourceKind::Stream;
         }

@@ -2,50 +2,17 @@
 //!
 //! As in ksqlDB, an expression that fails for a row gives NULL, and a filter that fails drops the row.
 
-use std::fmt::Display;
-
-use milena_runtime::{Runtime, Shared};
 use milena_sql_core::{BoundExpr, Env, Value};
 
-use super::{Grouping, Plan, Row, Selected};
+use super::{Grouping, Plan, Problems, Row, Selected};
 
 const COMPUTED_BYTES_MAX: usize = 64 << 20;
 
-/// Counts the records that a query could not read or write, and the expressions that failed.
-#[derive(Clone)]
-pub struct Problems {
-    /// The id of the query, if its problems go to the log.
-    logged_as: Option<String>,
-    /// How many there were, and the first.
-    seen: Shared<Option<(u64, String)>>,
-}
-
 impl Problems {
-    pub fn new(runtime: &Runtime, logged_as: Option<&str>) -> Problems {
-        Problems { logged_as: logged_as.map(str::to_owned), seen: runtime.shared(None) }
-    }
-
-    #[cold]
-    pub fn report(&self, problem: impl Display) {
-        let count = self.seen.with_now(|seen| {
-            let (count, _) = seen.get_or_insert_with(|| (0, problem.to_string()));
-            *count += 1;
-            *count
-        });
-        if let Some(query) = self.logged_as.as_ref().filter(|_| count <= 10 || count.is_power_of_two()) {
-            tracing::warn!("query {query}, problem {count}: {}", problem.to_string().escape_debug());
-        }
-    }
-
-    /// How many there were, and the first.
-    pub fn summary(&self) -> Option<(u64, String)> {
-        self.seen.with_now(|seen| seen.clone())
-    }
-
     #[inline]
     pub fn eval(&self, expr: &BoundExpr, row: &[Value], env: &Env) -> Value {
         expr.eval(row, env).unwrap_or_else(|error| {
-            self.report(error);
+            self.report_row(row, error);
             Value::Null
         })
     }
@@ -57,7 +24,9 @@ impl Problems {
     /// Whether the row passes. Without a condition it does.
     #[inline]
     pub fn test(&self, condition: Option<&BoundExpr>, row: &[Value], env: &Env) -> bool {
-        condition.is_none_or(|it| it.test(row, env).inspect_err(|error| self.report(error)).unwrap_or(false))
+        condition.is_none_or(|it| {
+            it.test(row, env).inspect_err(|error| self.report_row(row, error)).unwrap_or(false)
+        })
     }
 }
 
@@ -65,7 +34,7 @@ impl Plan {
     /// One row for each result of the table functions. Shorter results are padded with NULL.
     pub fn explode(&self, row: Row, env: &Env, problems: &Problems) -> impl Iterator<Item = Row> + use<> {
         let results = Vec::from_iter(self.table_functions.iter().map(|function| {
-            function.eval(&row, env).inspect_err(|error| problems.report(error)).unwrap_or_default()
+            function.eval(&row, env).inspect_err(|error| problems.report_row(&row, error)).unwrap_or_default()
         }));
         (0..results.iter().map(Vec::len).max().unwrap_or(0)).map(move |index| {
             row.iter()
@@ -79,10 +48,13 @@ impl Plan {
         let mut computed = 0;
         let column = |it: &Selected| {
             if computed > COMPUTED_BYTES_MAX {
-                problems.report(format_args!(
-                    "{} is NULL, since its row has more than {COMPUTED_BYTES_MAX} bytes",
-                    it.name
-                ));
+                problems.report_row(
+                    row,
+                    format_args!(
+                        "{} is NULL, since its row has more than {COMPUTED_BYTES_MAX} bytes",
+                        it.name
+                    ),
+                );
                 return Value::Null;
             }
             let value = problems.eval(&it.expr, row, env);
@@ -103,13 +75,13 @@ impl Grouping {
     #[inline]
     pub fn add(&self, state: &mut [Value], row: &[Value], env: &Env, problems: &Problems) {
         for (aggregate, state) in self.aggregates.iter().zip(state.iter_mut().skip(self.keys.len())) {
-            aggregate.add(state, row, env).unwrap_or_else(|error| problems.report(error));
+            aggregate.add(state, row, env).unwrap_or_else(|error| problems.report_row(row, error));
         }
     }
 
     pub fn undo(&self, state: &mut [Value], row: &[Value], env: &Env, problems: &Problems) {
         for (aggregate, state) in self.aggregates.iter().zip(state.iter_mut().skip(self.keys.len())) {
-            aggregate.undo(state, row, env).unwrap_or_else(|error| problems.report(error));
+            aggregate.undo(state, row, env).unwrap_or_else(|error| problems.report_row(row, error));
         }
     }
 

@@ -7,13 +7,15 @@ use bytes::Bytes;
 use milena_sql_core::Value;
 use milena_sql_core::ast::{self, JoinKind, SourceKind, WindowKind};
 use milena_streams::{
-    BoxError, Builder, Format, GroupedStream, JoinWindows, Materialized, Serde, SessionWindows, Stream,
-    Table, TimeWindows, Topology, Window, Windowed,
+    BoxError, Builder, Format, GroupedStream, JoinWindows, Materialized, Origin, Serde, SessionWindows,
+    Stream, Table, TimeWindows, Topology, Window, Windowed,
 };
 
 use super::ends::{Finish, Parse};
-use super::keys::{self, KeyCodec};
-use super::{Grouping, Input, JoinStep, Plan, Raw, Rekey, Row, RowReader, Surroundings, Target};
+use super::keys::{self, KeyCodec, KeyComparison};
+use super::order::TimeReader;
+use super::problems::origin_of;
+use super::{Grouping, Input, JoinStep, Plan, Rekey, Row, RowReader, Surroundings, Target};
 use crate::catalogue::KeyWindow;
 use crate::error::{Error, Result};
 use crate::format::KnownSchemas;
@@ -56,7 +58,16 @@ pub fn topology(
 ) -> Result<Topology> {
     let builder = Builder::new(application_id);
     builder.default_serde(Serde::new(Rows(0)));
-    let parts = Parts { plan: plan.clone(), around: around.clone() };
+    if !plan.joins.is_empty() {
+        builder.keep_time_order();
+    }
+    let problems = around.problems.clone();
+    builder.on_skip(move |warning| problems.report(warning));
+    let traced = plan.clone();
+    builder.trace_origins(move |topic, row: &Row| trace(&traced, topic, row));
+
+    let problems = around.problems.of_inputs(plan);
+    let parts = Parts { plan: plan.clone(), around: Surroundings { problems, ..around.clone() } };
     let mut flow = parts.read(&builder, 0, known)?;
     for (index, step) in (1..).zip(&plan.joins) {
         flow = parts.join(flow, parts.read(&builder, index, known)?, step, &format!("Join-{index}"))?;
@@ -77,6 +88,16 @@ pub fn topology(
         (Target::Source(sink, _), Some(window)) => write_windowed(&records, window, sink.topic.as_str()),
     }
     builder.build().map_err(|error| Error::new(format!("The query cannot run: {error}.")))
+}
+
+/// The record that has led to a row of a repartition topic. For a joined row, it is that of the first input.
+fn trace(plan: &Plan, topic: &str, row: &Row) -> Option<Origin> {
+    // the repartition topic of one input has only the columns of that
+    let own_topic = topic.strip_suffix("-repartition").and_then(|name| name.rsplit_once("-Source-"));
+    if let Some(index) = own_topic.and_then(|(_, index)| index.parse::<usize>().ok()) {
+        return origin_of(&plan.inputs.get(index)?.source.topic, row);
+    }
+    plan.inputs.iter().find_map(|input| origin_of(&input.source.topic, row.get(input.offset..)?))
 }
 
 /// The window must not select the partition.
@@ -105,14 +126,19 @@ impl Parts {
         let (reader, name) = (RowReader::new(source, None)?, format!("Source-{index}"));
         let reader = reader.reporting_to(&self.around.problems);
         let mut records = builder.stream(source.topic.as_str(), Serde::bytes(), Serde::bytes());
-        if source.timestamp.is_some() && !self.plan.joins.is_empty() {
+        if let Some(time) = TimeReader::new(&self.plan, source, known)? {
             // a task takes the records of its inputs in the order of this time
-            let (reader, known) = (RowReader::new(source, Some(&[].into()))?, known.clone());
             records = records.timestamps(move |key, value, timestamp| {
-                let (key, value, mut row) = (key.map(|it| &**it), value.map(|it| &**it), Row::new());
-                let raw = Raw { partition: 0, offset: 0, timestamp, key, value, headers: &[] };
-                reader.read(raw, &known, &mut row).ok().and_then(|_| row[0].as_i64()).unwrap_or(timestamp)
+                time.read(key.map(|key| &key[..]), value.map(|value| &value[..]), timestamp)
             });
+        }
+        // windowed keys cannot be repartitioned, and a table that is not joined stays in its partitions
+        let is_stored = rekey.is_none() && (source.kind == SourceKind::Table || source.window.is_some());
+        if is_stored
+            && self.plan.comparison == KeyComparison::Values
+            && let Some(keys) = keys::respelling(source)?
+        {
+            records = records.with_key_serde(keys);
         }
         let rekey = rekey
             .as_ref()
@@ -246,7 +272,8 @@ impl Parts {
             states.map_with_key(move |key, state| Some(plan.grouping.as_ref()?.result(state, bounds(key))));
         match self.plan.grouping.as_ref().and_then(|grouping| grouping.having.clone()) {
             Some(having) => {
-                rows.filter(move |_, row| around.problems.test(Some(&having), row, &around.services.env()))
+                let problems = around.problems.of_results(&self.plan);
+                rows.filter(move |_, row| problems.test(Some(&having), row, &around.services.env()))
             }
             None => rows,
         }
@@ -272,8 +299,15 @@ impl Parts {
             Flow::Stream(stream) if grouping.keeps_key => stream.group_by_key(),
             Flow::Stream(stream) => stream.select_key(move |_, row| key(row?)).group_by_key(),
             Flow::Table(table) => {
-                let has_key = key.clone();
-                let table = table.filter(move |_, row| has_key(row).is_some());
+                let key_of_row = key.clone();
+                let problems = self.around.problems.clone();
+                let table = table.filter(move |_, row| {
+                    let has_key = key_of_row(row).is_some();
+                    if !has_key {
+                        problems.report_row(row, "the row is in no group, since its key is NULL");
+                    }
+                    has_key
+                });
                 let grouped = table.group_by(move |_, row| (key(row).unwrap_or_default(), row.clone()));
                 let states = grouped.aggregate(Row::new, self.fold(true), self.fold(false), "Aggregate");
                 return Ok(self.results(&states, |_| None));

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use milena_client::TopicName;
+use milena_client::{Configured, TopicName};
 use milena_sql_core::Value;
 use milena_sql_core::ast::SourceKind;
+use milena_streams::{LimitsByTopic, TopicLimits};
 
 use super::tail::{Start, Tail};
 use super::tasks::{OUTPUT_BYTES, Tasks};
@@ -13,7 +14,7 @@ use super::{Event, RECORDS_PER_TURN, Run, next_turn};
 use crate::catalogue::Source;
 use crate::error::Result;
 use crate::format::{KnownSchemas, Unread, as_text};
-use crate::plan::{Plan, Target, topology};
+use crate::plan::{InputOrder, Plan, Problems, Target, topology};
 use crate::prepare::{check_inputs, likely_schemas};
 use crate::services::learn_schema;
 use crate::settings::{OFFSET_RESET, Properties};
@@ -29,14 +30,15 @@ impl Run<'_> {
     pub(super) async fn push(&self, plan: Arc<Plan>) -> Result<()> {
         let around = self.cluster.surroundings();
         check_inputs(&plan, &around).await?;
-        let topology = topology(
-            "push",
-            &plan,
-            &Target::Client,
-            &likely_schemas(&**self.cluster, &plan).await?,
-            &around,
-        )?;
+        let known = likely_schemas(&**self.cluster, &plan).await?;
+        let topology = topology("push", &plan, &Target::Client, &known, &around)?;
         let (mut tail, mut partitions) = (Tail::new(&self.cluster.client), BTreeMap::new());
+
+        let time_limits = self.time_limits(&plan).await;
+        tail.order = InputOrder::new(&plan, &known, time_limits)?;
+        let internal_topics = topology.subtopologies().iter().flat_map(|part| part.internal_outputs());
+        let limits = LimitsByTopic::from_iter(internal_topics.map(|topic| (topic.clone(), time_limits)));
+
         let is_live = plan.inputs.iter().any(|input| starts_at_end(&input.source, self.properties));
         for source in plan.inputs.iter().map(|input| &input.source) {
             let start = match starts_at_end(source, self.properties) {
@@ -48,10 +50,10 @@ impl Run<'_> {
         }
         self.send_columns(&plan).await;
         let (mut tasks, mut left) = (
-            Tasks::new(self.cluster.client.runtime(), topology, &partitions),
+            Tasks::new(self.cluster.client.runtime(), topology, &partitions).with_limits(Arc::new(limits)),
             plan.limit.unwrap_or(u64::MAX),
         );
-        let mut has_warned = false;
+        let mut problems_told = 0;
         while left > 0 {
             let (mut results, mut bytes, mut needs_fetch) = (Vec::new(), 0, false);
             for _ in 0..RECORDS_PER_TURN {
@@ -70,12 +72,52 @@ impl Run<'_> {
             for run in results.chunk_by(|one, other| one.1 == other.1) {
                 self.send_rows(&plan, run.iter().map(|(row, _)| row.clone()).collect(), run[0].1).await;
             }
-            has_warned = has_warned || self.send_problems(&around.problems).await;
+            problems_told = self.send_new_problems(&around.problems, problems_told).await;
             if needs_fetch && left > 0 {
                 tail.fetch().await?;
             }
         }
         Ok(())
+    }
+
+    /// One timestamp column far in the future would close all windows. A persistent query skips such a record, because
+    /// its internal topics refuse it. A push query has none, so it goes by the limit of the source topic.
+    async fn time_limits(&self, plan: &Plan) -> TopicLimits {
+        let mut limits = TopicLimits::default();
+        let has_windows = plan.grouping.as_ref().is_some_and(|grouping| grouping.window.is_some());
+        if !has_windows && plan.inputs.len() == 1 {
+            return limits;
+        }
+        if plan.inputs.iter().all(|input| input.source.timestamp.is_none()) {
+            return limits;
+        }
+
+        limits.timestamp_after_max_ms = 0;
+        for input in &plan.inputs {
+            // a user who may not read the settings gets the default
+            let settings = self.cluster.client.settings(Configured::Topic(input.source.topic.as_str())).await;
+            let setting =
+                settings.iter().flatten().find(|setting| setting.name == "message.timestamp.after.max.ms");
+            let own = setting.and_then(|setting| setting.value.as_ref()?.parse().ok());
+            let own = own.unwrap_or(TopicLimits::of_default_topic().timestamp_after_max_ms);
+            limits.timestamp_after_max_ms = limits.timestamp_after_max_ms.max(own);
+        }
+        limits
+    }
+
+    /// The client knows of `told` problems. Returns of how many it knows afterwards.
+    async fn send_new_problems(&self, problems: &Problems, told: u64) -> u64 {
+        let count = problems.count();
+        if !Problems::is_worth_announcing(told, count) {
+            return told;
+        }
+        if told == 0 {
+            self.send_problems(problems).await;
+        }
+        for (number, problem) in problems.latest_after(told.max(1)) {
+            self.send(Event::Warning(format!("Problem {number}: {problem}"))).await;
+        }
+        count
     }
 
     async fn text(&self, bytes: Option<&[u8]>, known: &mut KnownSchemas) -> Option<(&'static str, String)> {

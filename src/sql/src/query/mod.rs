@@ -25,6 +25,7 @@ use milena_sql_core::ast::{Name, Query, Statement};
 pub use scan::offsets;
 pub use scanner::Scanner;
 pub use tables::Tables;
+pub use tasks::Tasks;
 
 use crate::catalogue::Catalogue;
 use crate::error::{Result, refuse};

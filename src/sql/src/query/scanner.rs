@@ -78,7 +78,7 @@ impl Scanner {
             limits,
             env,
             known: KnownSchemas::new(),
-            problems,
+            problems: problems.of_inputs(&plan),
             unseen: Vec::new(),
             row: Row::new(),
             key: Vec::new(),
@@ -261,6 +261,7 @@ impl Scanner {
     /// After the last partition: makes the remaining results ready.
     pub fn finish(&mut self) -> Result<()> {
         let plan = self.plan.clone();
+        self.problems = self.problems.of_results(&plan);
         if let Some(grouping) = &plan.grouping {
             self.groups.append(&mut self.earlier);
             self.held[3] = 0;

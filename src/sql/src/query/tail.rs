@@ -1,4 +1,4 @@
-//! Follows partitions without a group, and gives their records about in the order of their timestamps.
+//! Follows partitions without a group, and gives their records in the order of time.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -12,6 +12,7 @@ use milena_types::ErrorCode;
 
 use super::scan::offsets;
 use crate::error::Result;
+use crate::plan::{InputOrder, Rank};
 
 /// Leaders are asked in turn, so this is the delay that each adds.
 const WAIT: Duration = Duration::from_millis(100);
@@ -24,7 +25,7 @@ struct Position {
     /// The first offset that has not been given out.
     from: Offset,
     batches: VecDeque<Batch>,
-    records: VecDeque<Record>,
+    records: VecDeque<(Rank, Record)>,
     /// Records below this offset go before those of other topics.
     preloaded: Offset,
 }
@@ -33,6 +34,7 @@ pub struct Tail {
     client: Client,
     positions: BTreeMap<TopicPartition, Position>,
     codecs: Codecs,
+    pub order: InputOrder,
 }
 
 /// Where a topic is read from.
@@ -47,7 +49,12 @@ pub enum Start {
 impl Tail {
     /// It has its own connections, since a fetch that waits holds up other requests.
     pub fn new(client: &Client) -> Tail {
-        Tail { client: client.with_own_connections(), positions: BTreeMap::new(), codecs: Codecs::default() }
+        Tail {
+            client: client.with_own_connections(),
+            positions: BTreeMap::new(),
+            codecs: Codecs::default(),
+            order: InputOrder::default(),
+        }
     }
 
     /// Returns the number of partitions.
@@ -79,13 +86,16 @@ impl Tail {
 
     /// The next record, if it is known without a fetch that no other partition has an earlier one.
     pub fn next(&mut self) -> Result<Option<(TopicPartition, Record)>> {
-        for position in self.positions.values_mut() {
+        for (at, position) in &mut self.positions {
             while position.records.is_empty()
                 && let Some(batch) = position.batches.pop_front()
             {
+                let now_ms = self.client.runtime().clock.wall().get();
                 for record in self.codecs.records(&batch, &Default::default()).map_err(ClientError::from)? {
                     let record = record.map_err(ClientError::from)?;
-                    position.records.extend(Some(record).filter(|record| record.offset >= position.from));
+                    if record.offset >= position.from {
+                        position.records.push_back((self.order.rank(&at.topic, &record, now_ms), record));
+                    }
                 }
             }
             if position.records.is_empty() && position.next < position.end {
@@ -94,9 +104,9 @@ impl Tail {
         }
         let heads = self.positions.iter_mut().filter(|(_, position)| !position.records.is_empty());
         let first = heads.min_by_key(|(_, it)| {
-            it.records.front().map(|head| (head.offset >= it.preloaded, head.timestamp))
+            it.records.front().map(|(rank, head)| (head.offset >= it.preloaded, *rank))
         });
-        Ok(first.and_then(|(at, position)| Some((at.clone(), position.records.pop_front()?))))
+        Ok(first.and_then(|(at, position)| Some((at.clone(), position.records.pop_front()?.1))))
     }
 
     /// Fetches for the partitions that have nothing left. It waits briefly if no partition has records.

@@ -1,13 +1,17 @@
-//! Runs all tasks of a topology in memory, for a push query. It needs no group and no internal topics, and leaves nothing
+//! Runs all tasks of a topology in memory, for a push query or the sandbox. It needs no group and no internal topics, and leaves nothing
 //! behind.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use milena_client::{Offset, Record, Timestamp, TopicName, TopicPartition, partition_of_key};
 use milena_runtime::{Runtime, Shared};
-use milena_streams::{MemoryStore, Output, Read, Store, Task, TaskOptions, Topology};
+use milena_streams::{
+    ErrorPolicy, LimitsByTopic, MemoryStore, OnError, Output, Progress, Read, Store, StoreSpec, Task,
+    TaskOptions, Topology,
+};
 
 use crate::error::{Error, Result};
 use crate::plan::{Row, Target};
@@ -66,11 +70,13 @@ impl Store for Measured {
 }
 
 pub struct Tasks {
+    runtime: Runtime,
     topology: Topology,
     /// For each source topic: its subtopology, its position among the sources of that, and its partitions.
     routes: BTreeMap<TopicName, (usize, usize, i32)>,
     tasks: BTreeMap<(usize, i32), Task>,
     bytes: Shared<usize>,
+    topic_limits: Arc<LimitsByTopic>,
 }
 
 impl Tasks {
@@ -84,7 +90,51 @@ impl Tasks {
                 part.sources.iter().enumerate().map(|(at, it)| (it.topic.clone(), (id, at, count.max(1)))),
             );
         }
-        Tasks { topology, routes, tasks: BTreeMap::new(), bytes: runtime.shared(0) }
+        Tasks {
+            runtime: runtime.clone(),
+            topology,
+            routes,
+            tasks: BTreeMap::new(),
+            bytes: runtime.shared(0),
+            topic_limits: Arc::default(),
+        }
+    }
+
+    /// Skips the records that topics with these limits would refuse.
+    pub fn with_limits(self, topic_limits: Arc<LimitsByTopic>) -> Tasks {
+        Tasks { topic_limits, ..self }
+    }
+
+    /// Goes on with the state of `replaced`, whose topology has the same stores.
+    pub fn take_over(&mut self, replaced: Tasks) {
+        self.bytes = replaced.bytes;
+        for ((id, partition), old) in replaced.tasks {
+            let task = self.new_task(id, partition, old.progress(), old.into_stores());
+            self.tasks.insert((id, partition), task);
+        }
+    }
+
+    /// The stores that are missing in `stores` start empty.
+    fn new_task(
+        &self,
+        id: usize,
+        partition: i32,
+        progress: Progress,
+        mut stores: BTreeMap<String, Box<dyn Store>>,
+    ) -> Task {
+        let mut open = |spec: &StoreSpec| {
+            stores.remove(&spec.name).unwrap_or_else(|| {
+                Box::new(Measured { store: MemoryStore::default(), total: self.bytes.clone(), expired: 0 })
+            })
+        };
+        // a processor fails only if the registry does not answer, and that is no fault of the record
+        let on_error = ErrorPolicy { processing: OnError::Fail, ..ErrorPolicy::always(OnError::Continue) };
+        let options =
+            TaskOptions { on_error, progress, output_bytes: OUTPUT_BYTES, ..TaskOptions::default() };
+
+        let mut task = Task::new(&self.topology, id, partition, &mut open, options);
+        task.set_limits(&self.topic_limits);
+        task
     }
 
     /// Processes a record and all that it causes, up to `most` results. Each result says whether its row is deleted.
@@ -97,34 +147,52 @@ impl Tasks {
         most: u64,
         limits: &Limits,
     ) -> Result<usize> {
-        let (mut waiting, mut caused) = (VecDeque::from([(at.topic, at.partition.get(), record)]), 0);
+        let collect = |output: Output| {
+            results.extend(Target::client_row(output.key.as_deref(), output.value.as_deref()));
+            (results.len() as u64) < most
+        };
+        let wall_clock = self.runtime.clock.wall().get();
+        self.run(at, record, wall_clock, limits, collect).await
+    }
+
+    /// Processes a record and all that it causes at the time `wall_clock`. `emit` gets the records for the sink, and
+    /// returns whether it wants more. Returns the size of what the record has caused.
+    pub async fn run(
+        &mut self,
+        at: TopicPartition,
+        record: Record,
+        wall_clock: i64,
+        limits: &Limits,
+        mut emit: impl FnMut(Output) -> bool,
+    ) -> Result<usize> {
+        let mut waiting = VecDeque::from([(at.topic, at.partition.get(), record)]);
+        let mut caused = 0;
         while let Some((topic, partition, record)) = waiting.pop_front() {
             let Some(&(id, source, _)) = self.routes.get(&topic) else { continue };
-            let task = self.tasks.entry((id, partition)).or_insert_with(|| {
-                let store =
-                    || Measured { store: MemoryStore::default(), total: self.bytes.clone(), expired: 0 };
-                let options = TaskOptions { output_bytes: OUTPUT_BYTES, ..TaskOptions::default() };
-                Task::new(&self.topology, id, partition, &mut |_| Box::new(store()), options)
-            });
+            if !self.tasks.contains_key(&(id, partition)) {
+                let task = self.new_task(id, partition, Progress::default(), BTreeMap::new());
+                self.tasks.insert((id, partition), task);
+            }
+            let Some(task) = self.tasks.get_mut(&(id, partition)) else { continue };
+
             let input = task.parse(source, record);
-            let mut step = task.process(input, 0).await;
+            let mut step = task.process(input, wall_clock).await;
             loop {
                 step.map_err(|error| Error::Unavailable(error.to_string()))?;
-                for Output { topic, key, value, timestamp, headers, partition, partition_key } in task.drain()
-                {
-                    caused += size(&[], value.as_deref().unwrap_or_default());
-                    let Some(&(.., count)) = self.routes.get(&topic) else {
-                        results.extend(Target::client_row(key.as_deref(), value.as_deref()));
+                for output in task.drain() {
+                    caused += size(&[], output.value.as_deref().unwrap_or_default());
+                    let Some(&(.., count)) = self.routes.get(&output.topic) else {
+                        if !emit(output) {
+                            return Ok(caused);
+                        }
                         continue;
                     };
+                    let Output { topic, key, value, timestamp, headers, partition, partition_key } = output;
                     let by_key =
                         partition_key.as_ref().or(key.as_ref()).map(|key| partition_of_key(key, count).get());
                     let record =
                         Record { offset: Offset::ZERO, timestamp: Timestamp(timestamp), key, value, headers };
                     waiting.push_back((topic, partition.or(by_key).unwrap_or(0), record));
-                }
-                if results.len() as u64 >= most {
-                    return Ok(caused);
                 }
                 limits.check_memory(caused + self.bytes.with_now(|bytes| *bytes))?;
                 if !task.is_busy() {

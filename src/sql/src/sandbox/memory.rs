@@ -12,8 +12,9 @@ use crate::services::Services;
 
 #[derive(Default)]
 pub struct Contents {
-    partitions: BTreeMap<String, i32>,
-    /// The id of a schema is its position, from 1.
+    topics: BTreeMap<String, NewTopic>,
+    now_ms: i64,
+    /// With their subjects. The id of a schema is its position, from 1. A deleted subject is empty.
     schemas: Vec<(String, Schema)>,
     /// Varies the random numbers.
     calls: u64,
@@ -21,12 +22,56 @@ pub struct Contents {
 
 pub struct Memory {
     contents: Shared<Contents>,
-    now_ms: i64,
 }
 
 impl Memory {
     pub fn new(runtime: &Runtime, now_ms: i64) -> Memory {
-        Memory { contents: runtime.shared(Contents::default()), now_ms }
+        Memory { contents: runtime.shared(Contents { now_ms, ..Contents::default() }) }
+    }
+
+    pub fn now_ms(&self) -> i64 {
+        self.contents.with_now(|contents| contents.now_ms)
+    }
+
+    /// Moves the clock by a millisecond.
+    pub fn tick(&self) {
+        self.contents.with_now(|contents| contents.now_ms += 1);
+    }
+
+    /// 1 for a topic that nothing has created.
+    pub fn partition_count(&self, topic: &TopicName) -> i32 {
+        self.contents
+            .with_now(|contents| contents.topics.get(topic.as_str()).map_or(1, |topic| topic.partitions))
+    }
+
+    pub fn is_compacted(&self, topic: &TopicName) -> bool {
+        self.contents.with_now(|contents| {
+            let mut configs =
+                contents.topics.get(topic.as_str()).into_iter().flat_map(|topic| &topic.configs);
+            configs.any(|(key, value)| key == "cleanup.policy" && value.contains("compact"))
+        })
+    }
+
+    /// Also deletes its subjects. Their schemas keep their ids.
+    pub fn delete_topic(&self, topic: &TopicName) {
+        let subjects = [format!("{topic}-key"), format!("{topic}-value")];
+        self.contents.with_now(|contents| {
+            contents.topics.remove(topic.as_str());
+            for (subject, _) in &mut contents.schemas {
+                if subjects.contains(subject) {
+                    subject.clear();
+                }
+            }
+        });
+    }
+
+    /// Whether a schema has both the subject and the id, as far as they are given.
+    pub fn has_schema(&self, subject: Option<&str>, id: Option<i32>) -> bool {
+        self.contents.with_now(|contents| {
+            (1..).zip(&contents.schemas).any(|(own_id, (own_subject, _))| {
+                subject.is_none_or(|subject| subject == own_subject) && id.is_none_or(|id| id == own_id)
+            })
+        })
     }
 }
 
@@ -40,15 +85,16 @@ impl Services for Memory {
             it.calls += 1;
             it.calls
         });
-        Env::new(self.now_ms, calls)
+        Env::new(self.now_ms(), calls)
     }
 
     fn topic<'a>(&'a self, name: &'a TopicName) -> BoxFuture<'a, Result<Option<(i32, i16)>>> {
-        ready(Ok(self.contents.with_now(|it| it.partitions.get(name.as_str()).map(|count| (*count, 1)))))
+        let shape = |topic: &NewTopic| (topic.partitions, topic.replication_factor.max(1));
+        ready(Ok(self.contents.with_now(|contents| contents.topics.get(name.as_str()).map(shape))))
     }
 
     fn create_topic(&self, topic: NewTopic) -> BoxFuture<'_, Result<()>> {
-        self.contents.with_now(|it| _ = it.partitions.entry(topic.name).or_insert(topic.partitions));
+        self.contents.with_now(|contents| _ = contents.topics.entry(topic.name.clone()).or_insert(topic));
         ready(Ok(()))
     }
 

@@ -1,174 +1,172 @@
-//! Runs statements without a cluster, on the test driver of Streams.
+//! Runs statements without a cluster, with the plans and operators of a server.
 
 mod memory;
+mod queries;
+mod script;
+mod topics;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::FutureExt;
-use milena_client::{NewTopic, Offset, Record, Timestamp, TopicName};
+use milena_client::{NewTopic, Record, TopicName, TopicPartition};
 use milena_runtime::Runtime;
 use milena_sql_core::ast::{self, ColumnRole, CreateSource, Query, Statement};
-use milena_sql_core::{Context, Parsed, Value, parse};
-use milena_streams::{StreamRecord, TestDriver};
+use milena_sql_core::{Parsed, Value};
+use milena_streams::{StreamRecord, StreamsConfig};
 
-use crate::catalogue::{Catalogue, Persistent, Source, command_id, define};
+use crate::catalogue::{Catalogue, Source, command_id, define};
 use crate::error::{Error, Result, refuse};
 use crate::format::{KnownSchemas, Unread};
 use crate::insert;
 use crate::plan::{Plan, Problems, Purpose, Raw, Row, RowReader, Surroundings};
-use crate::prepare::{persistent_topology, prepare, row_writer};
+use crate::prepare::{prepare, row_writer};
 use crate::query::{Scanner, cells, topic};
 use crate::services::learn_schema;
-use crate::settings::{Limits, Session};
-
-/// Ends queries that feed each other in a circle.
-const RECORDS_MAX: usize = 1_000_000;
+use crate::settings::{Limits, Properties, Session};
 
 /// Nothing in a sandbox waits.
 pub(crate) fn now<T>(future: impl Future<Output = Result<T>>) -> Result<T> {
     future.now_or_never().unwrap_or_else(|| Err(Error::new("A statement waits for a cluster.")))
 }
 
-/// Streams, tables and queries in memory, with one partition for each topic. Every query reads its topics from their start
-/// and sends each update at once. It runs the test files of ksqlDB, with their `ASSERT` statements.
+/// Streams, tables and queries in memory. It runs the test files of ksqlDB, with their `ASSERT` statements, and gives the
+/// results of a server whose queries have caught up before each statement.
 pub struct Sandbox {
+    /// What `SET` and `DEFINE` change.
+    pub session: Session,
+    runtime: Runtime,
+    memory: Arc<memory::Memory>,
     pub(crate) around: Surroundings,
     pub(crate) catalogue: Catalogue,
-    session: Session,
     sequence: i64,
-    /// For each query: its driver, and how many of `records` it has seen.
-    drivers: BTreeMap<String, (TestDriver, usize)>,
+    /// The persistent queries, by their ids.
+    running: BTreeMap<String, queries::Running>,
     /// All records in the order of their arrival.
     pub(crate) records: Vec<(TopicName, Record)>,
+    /// For each partition, the places of its records in `records`.
+    partitions: BTreeMap<TopicPartition, Vec<usize>>,
     /// For each source, the records that no `ASSERT` has seen start here.
     asserted: BTreeMap<String, usize>,
+    script_reader: Option<script::ScriptReader>,
+    /// On a cluster, topics and schemas could appear that no statement has created.
+    has_source_connector: bool,
 }
 
 impl Sandbox {
-    /// An empty sandbox whose clock stands at `now_ms`, in milliseconds since 1970.
+    /// An empty sandbox. Its clock starts at `now_ms`, in milliseconds since 1970, and each `INSERT` moves it by one.
     pub fn new(runtime: &Runtime, now_ms: i64) -> Sandbox {
+        let memory = Arc::new(memory::Memory::new(runtime, now_ms));
         Sandbox {
-            around: Surroundings {
-                services: Arc::new(memory::Memory::new(runtime, now_ms)),
-                problems: Problems::new(runtime, None),
-            },
-            catalogue: Catalogue::default(),
             session: Session::default(),
+            runtime: runtime.clone(),
+            around: Surroundings { services: memory.clone(), problems: Problems::new(runtime, None) },
+            memory,
+            catalogue: Catalogue::default(),
             sequence: 0,
-            drivers: BTreeMap::new(),
+            running: BTreeMap::new(),
             records: Vec::new(),
+            partitions: BTreeMap::new(),
             asserted: BTreeMap::new(),
+            script_reader: None,
+            has_source_connector: false,
         }
+    }
+
+    /// Allows `RUN SCRIPT`. `read` returns the text of the file at a path, or why it cannot.
+    pub fn read_scripts_with(
+        &mut self,
+        read: impl Fn(&str) -> Result<String, String> + Send + Sync + 'static,
+    ) {
+        self.script_reader = Some(Box::new(read));
     }
 
     /// Runs a script up to its first error, which for an assertion names its line. Returns the rows of its queries, with
     /// each value as JSON.
     pub fn run(&mut self, script: &str) -> Result<Vec<Vec<String>>, Error> {
-        let context =
-            Context { variables: self.session.variables.clone(), types: self.catalogue.types.clone() };
-        let mut rows = Vec::new();
-        for parsed in parse(script, &context)? {
-            rows.extend(self.execute(&parsed).map_err(|error| match error {
-                Error::Assertion(why) => Error::Assertion(format!("line {}: {why}", parsed.at.line)),
-                error => error,
-            })?);
-        }
-        Ok(rows)
+        self.run_script(script, 0)
+    }
+
+    /// How many records the queries have skipped and how many expressions have failed, and the first of these problems.
+    pub fn problems(&self) -> Option<(u64, String)> {
+        self.around.problems.summary()
     }
 
     fn execute(&mut self, parsed: &Parsed) -> Result<Vec<Vec<String>>> {
         match &parsed.statement {
             statement if self.session.apply(statement)? => {}
             Statement::Query(query) if query.emit.is_none() => return self.scan(query),
-            Statement::InsertValues(row) => {
-                let (source, services) = (self.catalogue.writable(&row.target)?, &*self.around.services);
-                let values = insert::listed(&source, row, &services.env())?;
-                let ([key, value], time) =
-                    insert::record(&source, &now(row_writer(services, &source))?, values)?;
-                let timestamp = time.unwrap_or(services.env().now_ms);
-                self.send(&source.topic, StreamRecord { key, value, timestamp, headers: Vec::new() })?;
-            }
+            Statement::InsertValues(row) => self.insert(row)?,
             Statement::AssertValues(row) => self.assert_row(row, true)?,
             Statement::AssertTombstone(row) => self.assert_row(row, false)?,
             Statement::AssertSource(expected) => self.assert_source(expected)?,
             statement if command_id(statement).is_some() => self.change(parsed)?,
-            _ => refuse!(parsed.at; "This statement needs a cluster, so it cannot stand in a test file."),
+            _ => self.check(parsed)?,
         }
         Ok(Vec::new())
     }
 
-    fn change(&mut self, parsed: &Parsed) -> Result<()> {
-        let mut properties = self.catalogue.system.clone();
-        properties.extend(self.session.properties.clone());
-        if let Statement::CreateSource(create) = &parsed.statement {
-            // test files read topics that nothing has created
-            let source = define::declared(create, "", &properties)?;
-            now(self.around.services.create_topic(NewTopic::new(
-                source.topic.as_str(),
-                source.options.partitions.unwrap_or(1),
-                1,
-            )))?;
-        }
-        let prepared = now(prepare(&self.around, &self.catalogue, parsed, &properties))?;
-        let applied = self.catalogue.replay(&prepared.command, self.sequence)?;
-        self.sequence += 1;
-        self.drivers.retain(|id, _| self.catalogue.queries.contains_key(id));
-        if let Some(query) = applied.query_id.and_then(|id| self.catalogue.queries.get(&id).cloned()) {
-            self.start(&query)?;
-        }
-        self.settle()
-    }
+    fn insert(&mut self, row: &ast::Row) -> Result<()> {
+        let source = self.catalogue.writable(&row.target)?;
+        let services = &*self.around.services;
+        let values = insert::listed(&source, row, &services.env())?;
+        let ([key, value], time) = insert::record(&source, &now(row_writer(services, &source))?, values)?;
 
-    /// A query that replaces another gets its state by reading what that has read, without output.
-    fn start(&mut self, query: &Persistent) -> Result<()> {
-        let mut driver = TestDriver::new(&now(persistent_topology(&query.id, query, &self.around))?);
-        let read = self.drivers.remove(&query.id).map_or(0, |(_, read)| read);
-        for (topic, record) in &self.records[..read] {
-            feed(&mut driver, query, topic, record)?;
+        let now_ms = self.memory.now_ms();
+        let timestamp = time.unwrap_or(now_ms);
+        let limits = self.limits_of(&source.topic, &StreamsConfig::default());
+        if let Err(why) = limits.check(key.as_deref(), value.as_deref(), &[], timestamp, now_ms) {
+            refuse!("The record was refused: {why}.");
         }
-        self.drivers.insert(query.id.clone(), (driver, read));
+
+        self.send(&source.topic, StreamRecord { key, value, timestamp, headers: Vec::new() })?;
+        // as on a server, the next row gets a later time
+        self.memory.tick();
         Ok(())
     }
 
     pub(crate) fn send(&mut self, topic: &TopicName, record: StreamRecord<Bytes, Bytes>) -> Result<()> {
-        self.append(topic, record);
+        self.append(topic, record.key.clone().as_ref(), record)?;
         self.settle()
     }
 
-    fn append(
-        &mut self,
-        topic: &TopicName,
-        StreamRecord { key, value, timestamp, headers }: StreamRecord<Bytes, Bytes>,
-    ) {
-        let last = self
-            .records
-            .iter()
-            .rfind(|(other, _)| other == topic)
-            .map_or(-1, |(_, record)| record.offset.get());
-        self.records.push((
-            topic.clone(),
-            Record { offset: Offset(last + 1), timestamp: Timestamp(timestamp), key, value, headers },
-        ));
+    fn properties(&self) -> Properties {
+        let mut properties = self.catalogue.system.clone();
+        properties.extend(self.session.properties.clone());
+        properties
     }
 
-    /// Lets the query that is furthest behind read one record, until all are at the end.
-    fn settle(&mut self) -> Result<()> {
-        while self.records.len() <= RECORDS_MAX {
-            let running =
-                self.drivers.iter_mut().filter_map(|(id, it)| Some((self.catalogue.queries.get(id)?, it)));
-            let behind = running.filter(|(query, (_, read))| !query.is_paused && *read < self.records.len());
-            let Some((query, (driver, read))) =
-                behind.min_by_key(|(query, (_, read))| (*read, query.sequence))
-            else {
-                return Ok(());
-            };
-            let ((topic, record), sink) = (&self.records[*read], query.sink.topic.clone());
-            *read += 1;
-            feed(driver, query, topic, record)?.into_iter().for_each(|record| self.append(&sink, record));
+    fn change(&mut self, parsed: &Parsed) -> Result<()> {
+        let properties = self.properties();
+        if let Statement::CreateSource(create) = &parsed.statement {
+            // without PARTITIONS, the statement expects a topic that something else has created
+            let source = define::declared(create, "", &properties)?;
+            if source.options.partitions.is_none() {
+                let topic = NewTopic::new(source.topic.as_str(), 1, source.options.replicas.unwrap_or(1));
+                now(self.around.services.create_topic(topic))?;
+            }
         }
-        refuse!("A test can have at most {RECORDS_MAX} records.")
+        let prepared = now(prepare(&self.around, &self.catalogue, parsed, &properties))?;
+        // a server does not log such a statement, and the ids of queries count those in the log
+        if prepared.expected.is_skipped {
+            return Ok(());
+        }
+
+        let deleted = match &parsed.statement {
+            Statement::DropSource { name, delete_topic: true, .. } => Some(self.catalogue.source(name)?),
+            _ => None,
+        };
+        let applied = self.catalogue.replay(&prepared.command, self.sequence)?;
+        self.sequence += 1;
+        self.running.retain(|id, _| self.catalogue.queries.contains_key(id));
+        if let Some(source) = deleted {
+            self.delete_topic(&source);
+        }
+        if let Some(query) = applied.query_id.and_then(|id| self.catalogue.queries.get(&id).cloned()) {
+            self.start(&query)?;
+        }
+        self.settle()
     }
 
     fn scan(&self, query: &Query) -> Result<Vec<Vec<String>>> {
@@ -195,12 +193,14 @@ impl Sandbox {
             services.env(),
             self.around.problems.clone(),
         )?;
-        for record in of(plan.inputs[0].source.topic.clone()) {
-            while let Some(id) = scanner.feed(0, record)? {
-                now(learn_schema(services, id, &mut scanner.known))?;
+        for (at, places) in self.partitions_of(&plan.inputs[0].source.topic) {
+            for place in places {
+                while let Some(id) = scanner.feed(at.partition.get(), &self.records[*place].1)? {
+                    now(learn_schema(services, id, &mut scanner.known))?;
+                }
             }
+            scanner.end_partition()?;
         }
-        scanner.end_partition()?;
         scanner.finish()?;
         Ok(scanner.take().iter().map(|row| cells(&plan, row)).collect())
     }
@@ -287,19 +287,4 @@ impl Sandbox {
             };
         Err(Error::Assertion(format!("{} {problem}.", actual.name)))
     }
-}
-
-/// The results of one record, if the query reads its topic.
-fn feed(
-    driver: &mut TestDriver,
-    query: &Persistent,
-    topic: &TopicName,
-    record: &Record,
-) -> Result<Vec<StreamRecord<Bytes, Bytes>>> {
-    if query.plan.inputs.iter().any(|input| input.source.topic == *topic) {
-        let Record { key, value, headers, timestamp, .. } = record.clone();
-        let record = StreamRecord { key, value, timestamp: timestamp.get(), headers };
-        driver.send_raw(topic.as_str(), record).map_err(|error| Error::new(error.to_string()))?;
-    }
-    Ok(driver.read_raw(query.sink.topic.as_str()))
 }

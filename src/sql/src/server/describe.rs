@@ -205,12 +205,6 @@ impl Server {
             let Some(running) = self.running(query) else { continue };
             if let Some(streams) = running.report.with_now(|report| report.streams(query.sequence)) {
                 let records = streams.metrics().records;
-                if records.serialization_errors > 0 {
-                    errors += &format!(
-                        "{}: {} results exceeded max.request.size on this server\n",
-                        query.id, records.serialization_errors
-                    );
-                }
                 statistics +=
                     &format!("{}: {} records processed on this server\n", query.id, records.processed);
             }
@@ -219,6 +213,9 @@ impl Server {
                     "{}: {count} records or expressions failed on this server; the first: {first}\n",
                     query.id
                 );
+                for (number, problem) in running.problems.latest_after(1) {
+                    errors += &format!("{}: problem {number}: {problem}\n", query.id);
+                }
             }
         }
         Ok(json!({

@@ -5,6 +5,7 @@ mod connectors;
 mod describe;
 mod headless;
 mod inserts;
+mod join_start;
 mod queries;
 mod rest;
 mod results;

@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use milena_client::{CommittedOffset, CommittedOffsets, Offset, PartitionIndex, TopicName, TopicPartition};
 use milena_runtime::{EntryKind, Lane, Shared, io, select};
-use milena_streams::Streams;
+use milena_streams::{Streams, Topology, until_caught_up};
 use milena_types::ErrorCode;
 
 use super::Server;
+use super::join_start::needs_single_thread;
 use crate::catalogue::Persistent;
 use crate::error::{Error, Result, refuse};
 use crate::plan::{Problems, Surroundings};
@@ -156,10 +157,43 @@ impl Server {
                 "ksqlDB started this query, and its state cannot be taken over. Drop its sink and create it again."
             );
         }
-        let failed = |error: milena_streams::StreamsError| Error::Unavailable(error.to_string());
         let around = Surroundings { services: self.cluster.clone(), problems: running.problems.clone() };
         let topology = persistent_topology(application, query, &around).await?;
         self.commit_start(query, application).await?;
+
+        let settings = self.settings.streams_config(&query.command.properties)?;
+        let mut outdated = std::pin::pin!(outdated);
+        select! {
+            _ = &mut outdated => return Ok(()),
+            turn = self.until_turn(query, &topology, &settings) => turn?,
+        }
+
+        if settings.threads > 1 && needs_single_thread(query, &topology, &settings) {
+            let mut single = query.clone();
+            single.command.properties.insert("num.stream.threads".to_owned(), "1".to_owned());
+            let mut caught_up = None;
+            let until = async {
+                select! {
+                    _ = &mut outdated => {}
+                    outcome = until_caught_up(&self.cluster.client, &topology) => caught_up = Some(outcome),
+                }
+            };
+            self.run_instance(&single, topology.clone(), running, until).await?;
+            let Some(outcome) = caught_up else { return Ok(()) };
+            outcome?;
+        }
+        self.run_instance(query, topology, running, outdated).await
+    }
+
+    /// Runs an instance of Streams until it fails, or until `outdated`.
+    async fn run_instance(
+        &self,
+        query: &Persistent,
+        topology: Topology,
+        running: &Running,
+        outdated: impl Future,
+    ) -> Result<()> {
+        let failed = |error: milena_streams::StreamsError| Error::Unavailable(error.to_string());
         let config = self.settings.streams_config(&query.command.properties)?;
         let starting =
             Streams::start_off_lane(&self.cluster.client, topology, config, &self.cluster.off_lane);

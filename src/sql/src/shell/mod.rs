@@ -21,6 +21,8 @@ use crate::server::{ASSERT_TIMEOUT_MAX, timeout_of};
 use crate::services::Cluster;
 use crate::settings::{Limits, Session, Settings};
 
+/// How deep `RUN SCRIPT` may nest.
+pub const SCRIPT_DEPTH_MAX: usize = 16;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The statements of a script, each with the line on which it starts. Fails if a quote or comment is not closed.

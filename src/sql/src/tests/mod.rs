@@ -4,4 +4,5 @@
 
 mod cases;
 mod formats;
+mod queries;
 mod scans;

@@ -3,6 +3,7 @@
 #![allow(clippy::disallowed_methods, reason = "the command line reads standard input on a thread")]
 
 mod print;
+mod test;
 
 use std::io::{self, IsTerminal, Read};
 
@@ -12,7 +13,7 @@ use milena_client::HostPort;
 use milena_host::{Host, ShutdownSignals};
 use milena_runtime::sync::mpsc;
 use milena_runtime::{Runtime, select};
-use milena_sql::{Event, Sandbox, Settings, Shell, statements};
+use milena_sql::{Event, SCRIPT_DEPTH_MAX, Session, Settings, Shell, statements};
 use print::{Format, Printer};
 
 use super::client_file::{CommandConfig, or_local};
@@ -22,7 +23,6 @@ use crate::output;
 
 const DEFAULT_SERVER: &str = "http://127.0.0.1:8088";
 const SCRIPT_BYTES_MAX: u64 = 4 << 20;
-const SCRIPT_DEPTH_MAX: usize = 16;
 
 /// The options of `milena sql`.
 #[derive(Args)]
@@ -110,15 +110,22 @@ impl Sql {
             brokers = Some(login.map_err(|error| file.problem(error))?);
         }
         let mut shell = Shell::new(runtime, brokers, server, &settings).map_err(|error| error.to_string())?;
+        shell.session = self.session()?;
+        Ok(shell)
+    }
+
+    /// A session with what `--set` and `--define` give.
+    fn session(&self) -> Result<Session, Problem> {
+        let mut session = Session::default();
         for text in &self.properties {
             let (key, value) = text.split_once('=').ok_or("--set needs KEY=VALUE")?;
-            shell.session.set(key, value).map_err(|error| error.to_string())?;
+            session.set(key, value).map_err(|error| error.to_string())?;
         }
         for text in &self.define {
             let (name, value) = text.split_once('=').ok_or("--define needs NAME=VALUE")?;
-            shell.session.define(name, value);
+            session.define(name, value);
         }
-        Ok(shell)
+        Ok(session)
     }
 }
 
@@ -196,39 +203,11 @@ impl Runner {
     }
 }
 
-/// A line that starts with `--@test:` begins another test, with nothing defined. `--@expected.message:` names its error.
-fn test(runtime: &Runtime, file: &str) -> Result<(), Problem> {
-    let (script, mut tests) = (read(file)?, vec![(file, None, String::new())]);
-    for (number, line) in script.lines().enumerate() {
-        if let Some(name) = line.strip_prefix("--@test:") {
-            tests.push((name.trim(), None, "\n".repeat(number)));
-        }
-        let Some((_, expected, text)) = tests.last_mut() else { continue };
-        *expected = line.strip_prefix("--@expected.message:").map(str::trim).or(*expected);
-        *text += &format!("{line}\n");
-    }
-    let mut failed = 0;
-    for (name, expected, text) in
-        tests.iter().filter(|(.., text)| !statements(text).is_ok_and(|all| all.is_empty()))
-    {
-        let verdict = match (Sandbox::new(runtime, runtime.clock.wall().get()).run(text), expected) {
-            (Err(error), _) if !expected.is_some_and(|part| error.to_string().contains(part)) => {
-                format!("FAILED {name}: {error}")
-            }
-            (Ok(_), Some(part)) => format!("FAILED {name}: expected an error with {part:?}"),
-            _ => format!("passed {name}"),
-        };
-        failed += usize::from(verdict.starts_with("FAILED"));
-        output::line(output::printable(&verdict));
-    }
-    if failed == 0 { Ok(()) } else { Err(format!("failed tests: {failed}")) }
-}
-
 /// Runs the statements up to the first that fails.
 pub async fn run(host: &Host, asked: Sql) -> Result<(), Problem> {
     let runtime = host.runtime();
     let script = match (&asked.text, &asked.file, &asked.test) {
-        (.., Some(file)) => return test(&runtime, file),
+        (.., Some(file)) => return test::run(&runtime, file, &asked.session()?),
         (Some(text), ..) => Some(text.clone()),
         (_, Some(file), _) => Some(read(file)?),
         _ if io::stdin().is_terminal() => None,

@@ -1,0 +1,117 @@
+//! Starts a join of a stream so that it gives the same rows for a backlog every time.
+//!
+//! What such a join gives depends on the order of its records. Streams keeps the order of time within one thread. This
+//! file deals with the two things that are left: other queries that have yet to fill the inputs, and several threads or
+//! servers, whose records would overtake each other in a repartition topic.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_runtime::select;
+use milena_sql_core::ast::SourceKind;
+use milena_streams::{StreamsConfig, Topology, until_caught_up};
+
+use super::Server;
+use crate::catalogue::{Catalogue, Persistent};
+use crate::error::Result;
+use crate::format::KnownSchemas;
+use crate::plan::{Target, topology};
+
+/// How often a wait checks that what it waits for still runs.
+const CHECK_INTERVAL: Duration = Duration::from_millis(200);
+/// How long the server that has accepted a statement may take to join the group of its query.
+const JOIN_PATIENCE: Duration = Duration::from_secs(10);
+
+fn depends_on_order(query: &Persistent, config: &StreamsConfig) -> bool {
+    let joins_stream = query.plan.inputs.len() > 1 && query.plan.inputs[0].source.kind == SourceKind::Stream;
+    // with max.task.idle.ms=-1, the user has asked not to wait
+    joins_stream && config.max_task_idle.is_some()
+}
+
+/// Whether one thread should process the backlog of `query` alone.
+pub(super) fn needs_single_thread(query: &Persistent, topology: &Topology, config: &StreamsConfig) -> bool {
+    let is_repartitioned = topology.subtopologies().len() > 1;
+    is_repartitioned && depends_on_order(query, config)
+}
+
+/// The queries whose results reach `query`, upstream first. Only older ones count, so none can wait for itself.
+fn feeding(query: &Persistent, catalogue: &Catalogue) -> Vec<Arc<Persistent>> {
+    let mut found = BTreeMap::new();
+    let mut readers = vec![query];
+    while let Some(reader) = readers.pop() {
+        for writer in catalogue.queries.values().filter(|writer| writer.sequence < reader.sequence) {
+            let is_read = reader.plan.inputs.iter().any(|input| input.source.topic == writer.sink.topic);
+            if is_read && found.insert(writer.sequence, writer.clone()).is_none() {
+                readers.push(writer);
+            }
+        }
+    }
+    found.into_values().collect()
+}
+
+impl Server {
+    /// Returns when this server may start `query`. The wait can be cancelled.
+    pub(super) async fn until_turn(
+        &self,
+        query: &Persistent,
+        own: &Topology,
+        config: &StreamsConfig,
+    ) -> Result<()> {
+        if !depends_on_order(query, config) {
+            return Ok(());
+        }
+        let client = &self.cluster.client;
+
+        for writer in feeding(query, &self.log.catalogue()) {
+            let application = self.application_id(&writer);
+            let around = self.cluster.surroundings();
+            let writers =
+                topology(&application, &writer.plan, &Target::Client, &KnownSchemas::new(), &around)?;
+            select! {
+                () = self.until_halted(&writer, &application) => {}
+                caught_up = until_caught_up(client, &writers) => if let Err(error) = caught_up {
+                    tracing::warn!("query {} starts without waiting for {}: {error}", query.id, writer.id);
+                },
+            }
+        }
+
+        // The server that has accepted the statement goes through the backlog, and the others join it afterwards.
+        if needs_single_thread(query, own, config) {
+            select! {
+                unattended = self.until_unattended(query, own.application_id()) => unattended?,
+                caught_up = until_caught_up(client, own) => caught_up?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns when `query` is paused, terminated or has failed.
+    async fn until_halted(&self, query: &Persistent, application: &str) {
+        loop {
+            let is_active = self.log.catalogue().queries.get(&query.id).is_some_and(|now| !now.is_paused);
+            let running = self.running.with_now(|running| running.get(application).cloned());
+            let has_failed =
+                running.is_some_and(|running| running.report.with_now(|report| report.error.is_some()));
+            if !is_active || has_failed {
+                return;
+            }
+            self.runtime.sleep(CHECK_INTERVAL).await;
+        }
+    }
+
+    /// Returns when no other server can be expected to process the backlog of `query`.
+    async fn until_unattended(&self, query: &Persistent, group: &str) -> Result<()> {
+        let patient_until = self.runtime.clock.now().after(JOIN_PATIENCE);
+        while self.log.is_news_from_another_server(query.sequence) {
+            if self.runtime.clock.now() >= patient_until {
+                let described = self.cluster.client.describe_streams_groups(&[group]).await?.remove(group);
+                if !matches!(described, Some(Ok(group)) if !group.members.is_empty()) {
+                    break;
+                }
+            }
+            self.runtime.sleep(CHECK_INTERVAL).await;
+        }
+        Ok(())
+    }
+}
