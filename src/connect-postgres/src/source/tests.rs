@@ -348,6 +348,27 @@ fn what_is_not_supported_is_refused_by_its_key() {
 }
 
 #[test]
+fn lists_cover_names_that_are_not_ascii() {
+    let shows = |list: &str, column: &str| {
+        settings(&format!("column.exclude.list={list}")).selection.columns.accepts(column).ok().unwrap()
+    };
+    assert!(!shows(r"public\.t\.\w{1,63}_secret", "public.t.größe_secret"));
+    assert!(!shows(r".*\.ÜBERWEISUNG", "public.t.überweisung"));
+    assert!(!shows(r".*secret", "public.t.a\rsecret"));
+    assert!(shows(r"public\.t\.\w+_secret", "public.t.größe"));
+    assert!(shows(r"(?-U)public\.t\.\w+_secret", "public.t.größe_secret"));
+
+    let masked = settings(r"column.mask.with.3.chars=.*\.ПАРОЛЬ\d");
+    assert_eq!(
+        masked.selection.mask_of("public.t.пароль٣").ok(),
+        Some(Some(super::settings::Mask::Stars(3)))
+    );
+
+    let included = settings(r"table.include.list=public\.\w+");
+    assert_eq!(included.selection.captures("public", "注文").ok(), Some(true));
+}
+
+#[test]
 fn patterns_match_whole_names_and_names_are_adjusted() {
     let selection = &settings(r"table.include.list=public\.a{1,2},.*\.B").selection;
     assert_eq!(
