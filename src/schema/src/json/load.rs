@@ -328,7 +328,6 @@ fn pattern(source: &str) -> Result<Pattern> {
                 | ErrorKind::ClassUnclosed
                 | ErrorKind::ClassRangeInvalid
         )
-        && milena_text::pattern::Pattern::new(source).is_err()
     {
         refuse!("the pattern `{}` is invalid: {}", excerpt(source), error.kind());
     }
