@@ -2,7 +2,7 @@
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde_json::json;
 
@@ -152,6 +152,32 @@ fn queries_that_compute_do_not_hold_up_others() {
     for _ in 0..10 {
         sql.assert_answers_a_small_query();
         assert!(sql.statements("SHOW STREAMS;").contains("SLOW0"));
+        std::thread::sleep(Duration::from_millis(200));
+    }
+}
+
+#[test]
+fn queries_that_fill_their_slots_leave_room_for_statements_and_persistent_queries() {
+    let sql = SqlNode::with_a_long_record("sql-full-slots");
+    sql.statements(
+        "SET 'auto.offset.reset'='earliest';
+         CREATE STREAM small (n INT) WITH (kafka_topic='small', value_format='JSON', partitions=1);
+         CREATE STREAM doubled WITH (kafka_topic='doubled') AS SELECT 2 * n AS n FROM small;",
+    );
+
+    // Push queries have no time limit. They need a moment to reach the record.
+    let endless = format!("SELECT {} FROM t EMIT CHANGES;", repeated(LAMBDA, 500));
+    let _running = Vec::from_iter((0..34).map(|_| sql.query(&endless, 50_000)));
+    std::thread::sleep(Duration::from_secs(5));
+
+    let insert = json!({ "ksql": "INSERT INTO small (n) VALUES (21);" }).to_string();
+    let inserted = reply(sql.post("/ksql", insert.as_bytes()));
+    assert!(inserted.starts_with("HTTP/1.1 200 OK"), "{inserted}");
+
+    let consume = ["consume", "doubled", "--from", "beginning", "--exit", "-b", &sql.node.address];
+    let started = Instant::now();
+    while run(&consume, "").unwrap().trim() != r#"{"N":42}"# {
+        assert!(started.elapsed() < PATIENCE, "the persistent query has not written its result");
         std::thread::sleep(Duration::from_millis(200));
     }
 }

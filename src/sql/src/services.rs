@@ -55,8 +55,12 @@ pub struct Cluster {
     pub registry: Option<Registry>,
     /// As [`Services`], it does only what this user may.
     pub caller: Caller,
-    /// Where queries compute, so that they do not hold up other tasks.
+    /// Where statements compute, so that they do not hold up other tasks.
     pub off_lane: OffLane,
+    /// The same for the queries that clients wait for.
+    pub client_queries: OffLane,
+    /// The same for the threads of persistent queries.
+    pub persistent_queries: OffLane,
     /// Ends the expressions of one query.
     pub stop: Option<Stop>,
 }

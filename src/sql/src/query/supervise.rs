@@ -57,7 +57,7 @@ impl Run<'_> {
                 self.send(event).await;
             }
         };
-        let (outcome, ()) = join(self.cluster.off_lane.drive(query), pass_on).await;
+        let (outcome, ()) = join(self.cluster.client_queries.drive(query), pass_on).await;
         outcome
     }
 }

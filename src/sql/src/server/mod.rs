@@ -34,8 +34,11 @@ const FOLLOW_INTERVAL: Duration = Duration::from_millis(500);
 /// How many requests may wait at once for the `TIMEOUT` of an `ASSERT`.
 const WAITING_REQUESTS_MAX: usize = 100;
 
-/// How many queries and statements can compute at the same time. The other blocking threads are left to the disks.
-const COMPUTING_QUERIES_MAX: usize = 32;
+// How many can compute at the same time. Each kind has slots of its own, so that costly queries of clients hold up
+// neither persistent queries nor a `TERMINATE`. The other 8 blocking threads of the host are left to the disks.
+const COMPUTING_STATEMENTS_MAX: usize = 8;
+const COMPUTING_CLIENT_QUERIES_MAX: usize = 24;
+const COMPUTING_PERSISTENT_THREADS_MAX: usize = 24;
 
 /// One server of a service. It answers requests as a [`milena_http::Service`].
 pub struct Server {
@@ -70,11 +73,14 @@ pub(crate) fn connect(runtime: &Runtime, login: &ClusterLogin, settings: &Settin
         ..ClientConfig::default()
     };
     let registry = settings.registry.clone().map(|url| Registry::new(runtime, url));
+    let slots = |count| milena_runtime::OffLane::with_slots(runtime, count);
     Arc::new(Cluster {
         client: login.client(runtime, config),
         registry,
         caller: Caller::default(),
-        off_lane: milena_runtime::OffLane::with_slots(runtime, COMPUTING_QUERIES_MAX),
+        off_lane: slots(COMPUTING_STATEMENTS_MAX),
+        client_queries: slots(COMPUTING_CLIENT_QUERIES_MAX),
+        persistent_queries: slots(COMPUTING_PERSISTENT_THREADS_MAX),
         stop: None,
     })
 }

@@ -196,7 +196,7 @@ impl Server {
         let failed = |error: milena_streams::StreamsError| Error::Unavailable(error.to_string());
         let config = self.settings.streams_config(&query.command.properties)?;
         let starting =
-            Streams::start_off_lane(&self.cluster.client, topology, config, &self.cluster.off_lane);
+            Streams::start_off_lane(&self.cluster.client, topology, config, &self.cluster.persistent_queries);
         let streams = Arc::new(starting.await.map_err(failed)?);
         running.report.with_now(|report| {
             *report = Report { instance: Some((query.sequence, streams.clone())), error: None }
