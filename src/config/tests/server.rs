@@ -407,12 +407,13 @@ fn keys_have_an_effect_if_and_only_if_another_value_changes_the_configuration() 
             || ["store.type", "keystore.key", "certificate.chain"].iter().any(|end| name.ends_with(end))
     };
     // used before or after `ServerConfig` is built, or only checked against other settings
-    const ELSEWHERE: [&str; 5] = [
+    const ELSEWHERE: [&str; 6] = [
         "security.inter.broker.protocol",
         "config.providers",
         "cordoned.log.dirs",
         "group.coordinator.rebalance.protocols",
         "listener.security.protocol.map",
+        "milena.connect.allowed.paths",
     ];
     let mut wrong = Vec::new();
     for key in broker_keys()
