@@ -47,6 +47,7 @@ pub(crate) const SECRETS: &str = "/etc/kafka/secrets";
 /// The stores for which `KAFKA_…_FILENAME` names a file in that directory.
 const STORES: [&str; 2] = ["ssl.keystore", "ssl.truststore"];
 
+const CLIENT_AUTH: &str = "ssl.client.auth";
 const LISTENERS: &str = "listeners";
 const ADVERTISED: &str = "advertised.listeners";
 
@@ -118,9 +119,7 @@ impl EnvironmentSettings {
             let Some(key) = broker_key(&setting.key).or_else(|| network::listener_key(&setting.key)) else {
                 return false;
             };
-            let value = setting.value.trim().to_ascii_lowercase();
-            let asks_for_certificates = key.name() == "ssl.client.auth"
-                && !["", "none", "false", "no", "off"].contains(&value.as_str());
+            let asks_for_certificates = key.name() == CLIENT_AUTH && !is_off(&setting.value);
             !network.uses(key.name()) && !asks_for_certificates && !is_valid(key, &setting.value)
         });
     }
@@ -154,6 +153,11 @@ fn key_of(name: &str) -> Option<String> {
     let rest = rest.strip_prefix("CFG_").unwrap_or(rest).to_lowercase();
     // as in the images: `_` is a dot, `__` an underscore, `___` a dash
     Some(rest.replace('_', ".").replace("...", "-").replace("..", "_"))
+}
+
+/// Whether `value`, valid or not, asks for no client certificates.
+fn is_off(value: &str) -> bool {
+    ["", "none", "false", "no", "off"].iter().any(|off| off.eq_ignore_ascii_case(value.trim()))
 }
 
 /// Whether `later` is blank, and would remove the value that `earlier` gives to a security key.

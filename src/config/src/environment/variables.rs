@@ -3,7 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{bitnami, key_of};
+use super::{CLIENT_AUTH, bitnami, is_off, key_of};
+use crate::key::{Key, Kind};
 use crate::network::Network;
 use crate::node_settings::Layers;
 use crate::properties::decode;
@@ -93,7 +94,8 @@ impl<'s> Variables<'s> {
             let of_file = key.strip_suffix(".file");
             let Some(meant) = unknown_keys::meant_security_key(of_file.unwrap_or(&key)) else { continue };
             let is_met = layers.value(meant).is_some_and(|set| set == value || of_file.is_some());
-            if network.uses(meant) && !is_met {
+            let asks_for_nothing = meant == CLIENT_AUTH && is_off(value);
+            if network.uses(meant) && !is_met && !asks_for_nothing {
                 return Err(refuse(
                     name,
                     &format!("this variable sets no key; did you mean one for `{meant}`?"),
@@ -108,14 +110,27 @@ impl<'s> Variables<'s> {
         let Some(twin) = name.strip_prefix("KAFKA_CFG_").map(|rest| format!("KAFKA_{rest}")) else {
             return Ok(());
         };
-        let is_used = keys::security_key(key).is_some_and(|key| network.uses(key.name()));
-        let is_image_default = self.text(name) == Some(bitnami::MECHANISMS);
-        let differs = self.text(&twin).is_some_and(|other| Some(other) != self.text(name));
-        if is_used && differs && !is_image_default {
+        let Some(used) = keys::security_key(key).filter(|key| network.uses(key.name())) else {
+            return Ok(());
+        };
+        let Some((own, other)) = self.text(name).zip(self.text(&twin)) else { return Ok(()) };
+
+        let is_image_default = own == bitnami::MECHANISMS;
+        if !is_image_default && requests(used, own) != requests(used, other) {
             return Err(refuse(name, &format!("{twin} gives `{key}` another value; remove one of them")));
         }
         Ok(())
     }
+}
+
+/// What `value` asks for. The order and case of a list do not count, nor do the plaintext listeners of the map.
+fn requests(key: &Key, value: &str) -> BTreeSet<String> {
+    let is_map = key.name() == "listener.security.protocol.map";
+    if !is_map && !matches!(key.kind(), Kind::Boolean | Kind::List) {
+        return BTreeSet::from([value.to_owned()]);
+    }
+    let items = value.split(',').map(|item| item.trim().to_ascii_uppercase());
+    items.filter(|item| !item.ends_with(":PLAINTEXT")).collect()
 }
 
 /// The error that says `sentence` about `variable`.

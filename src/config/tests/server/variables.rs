@@ -33,6 +33,8 @@ impl ConfigSources for Files {
         Ok(match path {
             "/empty" => Some(b"\n".to_vec()),
             "/mounted/server.properties" | "/with-jaas/kafka_jaas.conf" => Some(b"text".to_vec()),
+            "/of-clients" => Some(b"KafkaClient {};".to_vec()),
+            "/of-servers" => Some(b"KafkaServer {};".to_vec()),
             _ => None,
         })
     }
@@ -76,6 +78,21 @@ fn variables_that_ask_for_nothing_change_nothing() {
         "KAFKA_SSL_CLIENT_AUTH=false KAFKA_CLIENT_PASSWORDS_FILE=/missing KAFKA_TLS_TYPE=other",
     ] {
         assert_eq!(load("", without_tls).unwrap().security, ServerConfig::default().security);
+    }
+}
+
+#[test]
+fn two_variables_may_ask_for_the_same_in_other_words() {
+    let maps = |apache: &str, bitnami: &str| {
+        let name = "LISTENER_SECURITY_PROTOCOL_MAP";
+        load(TLS, &format!("KAFKA_{name}={apache} KAFKA_CFG_{name}={bitnami}")).map(drop)
+    };
+    assert_eq!(maps("SSL:SSL,CONTROLLER:PLAINTEXT", "CONTROLLER:PLAINTEXT,OLD:PLAINTEXT,ssl:SSL"), Ok(()));
+    assert!(maps("SSL:SSL", "SSL:SASL_SSL").unwrap_err().contains("another value"));
+
+    let booleans = "KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND=true KAFKA_CFG_ALLOW_EVERYONE_IF_NO_ACL_FOUND=TRUE";
+    for variables in [booleans, "KAFKA_SSL_CLIENT_AUTHENTICATION=NONE"] {
+        assert_eq!(load(TLS, variables).unwrap().security, load(TLS, "").unwrap().security);
     }
 }
 
@@ -148,6 +165,34 @@ fn the_default_password_never_stands_in_for_configured_logins() {
         plain_entry(&config).unwrap().ends_with(r#"username="user" password="word" "user_user"="word";"#)
     );
     assert_eq!(plain_entry(&load(SASL, "").unwrap()), None, "the defaults are only for Bitnami's variables");
+}
+
+#[test]
+fn a_node_with_only_scram_gets_the_default_password_only_to_log_in_to_others() {
+    let scram = "KAFKA_CFG_LISTENERS=SASL_PLAINTEXT://:1 KAFKA_CFG_SASL_ENABLED_MECHANISMS=SCRAM-SHA-256";
+    let users = |more: &str| -> Vec<String> {
+        let node = settings("", &format!("{scram} {more}")).unwrap();
+        node.first_start.scram_users.into_iter().map(|user| user.name).collect()
+    };
+    assert_eq!(users(""), [""; 0]);
+    assert_eq!(users("KAFKA_CLIENT_USERS= KAFKA_CLIENT_PASSWORDS="), [""; 0]);
+    assert_eq!(users("KAFKA_CLIENT_USERS=ann KAFKA_CLIENT_PASSWORDS=word"), ["ann"]);
+
+    let broker = "KAFKA_CFG_PROCESS_ROLES=broker KAFKA_CFG_CONTROLLER_QUORUM_VOTERS=2@localhost:2";
+    assert_eq!(users(broker), ["user"]);
+    assert_eq!(users(&format!("{broker} KAFKA_CFG_LISTENERS=PLAINTEXT://:3,SASL_PLAINTEXT://:1")), [""; 0]);
+}
+
+#[test]
+fn bitnamis_users_do_not_replace_those_of_a_jaas_file() {
+    let with_file = |path: &str| {
+        format!("KAFKA_CLIENT_PASSWORDS=word KAFKA_OPTS=-Djava.security.auth.login.config={path}")
+    };
+    assert_eq!(plain_entry(&load(SASL, &with_file("/of-servers")).unwrap()), None);
+    assert!(plain_entry(&load(SASL, &with_file("/of-clients")).unwrap()).unwrap().contains("word"));
+
+    let warnings = settings(SASL, &with_file("/of-servers")).unwrap().warnings;
+    assert!(warnings[0].contains("come from the JAAS file /of-servers"), "{warnings:?}");
 }
 
 #[test]

@@ -91,27 +91,29 @@ impl Image<'_, '_> {
     ) -> Result<Vec<ScramUser>, ConfigError> {
         self.set_mechanisms()?;
 
-        // Everybody knows the default password. It never stands in for logins that the operator has configured,
-        // even if the listener or the mechanism in their key is misspelt.
         let network = self.network;
-        let entries = self.layers.all().map(|setting| &setting.key).filter(|key| key.ends_with(JAAS));
-        let entries: Vec<String> = entries.cloned().collect();
-        let is_of = |key: &str, listener: &str| key.starts_with(&prefix(listener));
-        let has_stray_entry =
-            entries.iter().any(|key| !network.protocols().any(|(name, _)| is_of(key, name)));
-        let has_other_logins = has_stray_entry || self.layers.value(JAAS_FILE).is_some();
+        let allows_default = self.lacks_logins();
+
+        // An entry would hide the logins in the JAAS file.
+        let jaas_file = self.jaas_file_with_logins();
+        if let Some(path) = jaas_file.as_ref().filter(|_| is_asked_for(self.variables)) {
+            warnings.push(format!(
+                "the logins for PLAIN and between nodes come from the JAAS file {path}, not from Bitnami's variables"
+            ));
+        }
 
         let mut scram_users = BTreeMap::new();
         let mut left_at_default = BTreeSet::new();
         for (listener, _) in network.protocols().filter(|(_, protocol)| protocol.uses_sasl()) {
-            let allows_default = !has_other_logins && !entries.iter().any(|key| is_of(key, listener));
             let logins = self.logins(listener, allows_default)?;
             let Some(first) = logins.admitted.values().next() else { continue };
             let origin = if first.has_default_password() { DEFAULT } else { first.variable };
 
             for mechanism in self.mechanisms(listener) {
-                let key = format!("{}{}{JAAS}", prefix(listener), mechanism.to_ascii_lowercase());
-                self.layers.set_default(&key, &jaas_entry(mechanism, &logins), origin);
+                if jaas_file.is_none() {
+                    let key = format!("{}{}{JAAS}", prefix(listener), mechanism.to_ascii_lowercase());
+                    self.layers.set_default(&key, &jaas_entry(mechanism, &logins), origin);
+                }
 
                 let users = logins.admitted.values();
                 let with_default = users.clone().filter(|user| user.has_default_password());
@@ -139,6 +141,38 @@ impl Image<'_, '_> {
             users.push(ScramUser { mechanism, name, password: Secret::new(password) });
         }
         Ok(users)
+    }
+
+    /// Whether the node has no logins at all and needs some: users for PLAIN, or its own login to other nodes.
+    ///
+    /// Everybody knows the default password, so only such a node gets it. Any other may have the users that its
+    /// operator has chosen: in JAAS entries, even under a misspelt listener, or as SCRAM users made by command.
+    fn lacks_logins(&self) -> bool {
+        let is_login = |key: &str| key.ends_with(JAAS) || key.contains("sasl.oauthbearer.");
+        let has_logins = self.layers.all().any(|setting| is_login(&setting.key));
+        if has_logins || self.layers.value(JAAS_FILE).is_some() {
+            return false;
+        }
+
+        let is_controller =
+            self.layers.value("process.roles").is_none_or(|roles| roles.contains("controller"));
+        let has_peers =
+            !is_controller || self.network.controller_names.iter().any(|name| self.network.listens_at(name));
+
+        let mut listeners = self.network.protocols().filter(|(_, protocol)| protocol.uses_sasl());
+        listeners.any(|(listener, _)| {
+            let is_between_nodes = listener == self.network.inter_broker || self.is_of_controllers(listener);
+            (has_peers && is_between_nodes) || self.mechanisms(listener).contains(&"PLAIN")
+        })
+    }
+
+    /// The node's JAAS file, unless it has only sections for clients. A file that cannot be read counts, so that its
+    /// error is shown.
+    fn jaas_file_with_logins(&self) -> Option<String> {
+        let path = self.layers.value(JAAS_FILE)?;
+        let is_for_clients =
+            matches!(self.variables.file(path), Ok(Some(text)) if !text.contains("KafkaServer"));
+        (!is_for_clients).then(|| path.to_owned())
     }
 
     fn set_mechanisms(&mut self) -> Result<(), ConfigError> {
