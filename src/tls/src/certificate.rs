@@ -160,33 +160,39 @@ impl<'a> Certificate<'a> {
         Ok(())
     }
 
+    /// Checks that the extended key usage, if there is one, allows `purpose`.
+    pub(crate) fn check_extended_usage(&self, purpose: Purpose) -> Result<(), TlsError> {
+        let usage =
+            self.x509.extended_key_usage().map_err(|_| self.refuse("has an invalid extended key usage"))?;
+        let Some(usage) = usage else { return Ok(()) };
+        let (name, is_listed) = match purpose {
+            Purpose::Server => ("serverAuth", usage.value.server_auth),
+            Purpose::Client => ("clientAuth", usage.value.client_auth),
+        };
+        if !is_listed && !usage.value.any {
+            return Err(self.refuse(&format!("lacks {name} in its extended key usage")));
+        }
+        Ok(())
+    }
+
     /// Checks that a leaf may be used for `purpose`. Java does not ask this of its CAs.
     pub(crate) fn check_purpose(&self, purpose: Purpose) -> Result<(), TlsError> {
-        let invalid = |_| self.refuse("has an invalid key usage");
-        let (usage_name, netscape_name) = match purpose {
-            Purpose::Server => ("serverAuth", "server"),
-            Purpose::Client => ("clientAuth", "client"),
-        };
-
-        if let Some(usage) = self.x509.extended_key_usage().map_err(invalid)? {
-            let is_listed =
-                if purpose == Purpose::Server { usage.value.server_auth } else { usage.value.client_auth };
-            if !is_listed && !usage.value.any {
-                return Err(self.refuse(&format!("lacks {usage_name} in its extended key usage")));
-            }
-        }
+        self.check_extended_usage(purpose)?;
 
         // with every supported cipher suite, a side proves its key by signing
-        if self.x509.key_usage().map_err(invalid)?.is_some_and(|usage| !usage.value.digital_signature()) {
+        let usage = self.x509.key_usage().map_err(|_| self.refuse("has an invalid key usage"))?;
+        if usage.is_some_and(|usage| !usage.value.digital_signature()) {
             return Err(self.refuse("lacks digitalSignature in its key usage"));
         }
 
         for extension in self.x509.extensions() {
             if let ParsedExtension::NSCertType(types) = extension.parsed_extension() {
-                let is_listed =
-                    if purpose == Purpose::Server { types.ssl_server() } else { types.ssl_client() };
+                let (name, is_listed) = match purpose {
+                    Purpose::Server => ("server", types.ssl_server()),
+                    Purpose::Client => ("client", types.ssl_client()),
+                };
                 if !is_listed {
-                    return Err(self.refuse(&format!("lacks {netscape_name} in its nsCertType")));
+                    return Err(self.refuse(&format!("lacks {name} in its nsCertType")));
                 }
             }
         }

@@ -5,9 +5,10 @@
 
 use rustls::pki_types::UnixTime;
 
-use crate::certificate::Certificate;
+use crate::certificate::{Certificate, Purpose};
 use crate::name_constraints::{self, NameConstraints};
 use crate::signature::{self, SignatureError};
+use crate::trust::Source;
 use crate::{TlsError, names, policies};
 
 /// The most signatures that one search checks. The other side chooses the certificates, and could make them sign
@@ -22,7 +23,8 @@ pub(crate) struct Search<'a> {
     trusted: &'a [Certificate<'a>],
     /// What the other side has sent beside its own certificate, in any order.
     sent: &'a [Certificate<'a>],
-    allows_sha1: bool,
+    source: Source,
+    purpose: Purpose,
     now: UnixTime,
     signatures: usize,
     comparisons: usize,
@@ -42,10 +44,11 @@ impl<'a> Search<'a> {
     pub(crate) fn new(
         trusted: &'a [Certificate<'a>],
         sent: &'a [Certificate<'a>],
-        allows_sha1: bool,
+        source: Source,
+        purpose: Purpose,
         now: UnixTime,
     ) -> Search<'a> {
-        Search { trusted, sent, allows_sha1, now, signatures: 0, comparisons: 0, failure: None }
+        Search { trusted, sent, source, purpose, now, signatures: 0, comparisons: 0, failure: None }
     }
 
     /// A valid chain that starts with `leaf` and ends with a trusted CA. The error is about the certificate at fault.
@@ -122,10 +125,8 @@ impl<'a> Search<'a> {
         for (depth, certificate) in chain.iter().enumerate() {
             certificate.check_validity(self.now)?;
             certificate.check_extensions()?;
-            if signature::is_signed_with_sha1(certificate) && !self.allows_sha1 {
-                return Err(
-                    certificate.refuse("is signed with SHA-1, which needs its CA in ssl.truststore.location")
-                );
+            if self.source == Source::System {
+                self.check_public(certificate)?;
             }
             if depth > 0 {
                 certificate.check_issuer(cas_below)?;
@@ -138,6 +139,17 @@ impl<'a> Search<'a> {
         // so that a client `CN=ann` still passes a root that is restricted to the hosts of a company.
         self.check_names(anchor, chain, false)?;
         policies::check(chain)
+    }
+
+    /// The further rules below the system's CAs. These certify the CAs of strangers, for example for email, and then
+    /// only the extended key usage keeps such a CA from issuing certificates for any host.
+    fn check_public(&self, certificate: &Certificate<'_>) -> Result<(), TlsError> {
+        if signature::is_signed_with_sha1(certificate) {
+            return Err(
+                certificate.refuse("is signed with SHA-1, which needs its CA in ssl.truststore.location")
+            );
+        }
+        certificate.check_extended_usage(self.purpose)
     }
 
     /// Applies the name constraints of `ca` to the certificates `below` it, the leaf first.

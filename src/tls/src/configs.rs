@@ -21,7 +21,7 @@ use crate::certificate::Purpose;
 use crate::files::Contents;
 use crate::keys::ClientKeys;
 use crate::stores::Store;
-use crate::trust::Trust;
+use crate::trust::{Source, Trust};
 use crate::verifier::{OfClients, OfServers};
 use crate::{TlsError, keys};
 
@@ -77,7 +77,8 @@ impl Parts {
         let trust = match (&contents.truststore, own) {
             (Some(bytes), _) => {
                 let certificates = Store::of_trust(settings, bytes)?.certificates;
-                Some(Trust::new(certificates, &provider).allowing_sha1(has_trust_store(settings)))
+                let source = if has_trust_store(settings) { Source::Settings } else { Source::System };
+                Some(Trust::new(certificates, source, &provider))
             }
             (None, Some((leaf, _))) if peers == Peers::Itself => Some(Trust::only(leaf.clone(), &provider)),
             (None, _) if peers == Peers::Unchecked => Some(Trust::everything(&provider)),

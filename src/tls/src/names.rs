@@ -89,7 +89,8 @@ pub(crate) struct CanonicalName(Vec<BTreeSet<CanonicalAttribute>>);
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 struct CanonicalAttribute {
-    id: Vec<u8>,
+    /// As [`rfc2253`] reads it. With the bytes, a padded identifier would escape an excluded subtree.
+    id: String,
     is_text: bool,
     value: Vec<u8>,
 }
@@ -113,7 +114,7 @@ impl CanonicalName {
 
 impl CanonicalAttribute {
     fn new(attribute: &AttributeTypeAndValue<'_>) -> CanonicalAttribute {
-        let id = attribute.attr_type().as_bytes().to_vec();
+        let id = der::dotted(attribute.attr_type());
         let Some(text) = text(attribute) else {
             return CanonicalAttribute { id, is_text: false, value: attribute.attr_value().data.to_vec() };
         };

@@ -16,6 +16,15 @@ use crate::signature::KeyKind;
 /// The most certificates that the other side may send beside its own.
 const INTERMEDIATES_MAX: usize = 10;
 
+/// Who chose the trusted certificates.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Source {
+    /// The user, with `ssl.truststore.*`.
+    Settings,
+    /// The operating system. Its CAs serve the public, so stricter rules hold below them.
+    System,
+}
+
 /// The certificates of a trust store.
 #[derive(Debug)]
 pub(crate) struct Trust {
@@ -23,7 +32,7 @@ pub(crate) struct Trust {
     certificates: Vec<(CanonicalName, CertificateDer<'static>)>,
     /// Whether the CAs among them vouch for others.
     vouches: bool,
-    allows_sha1: bool,
+    source: Source,
     accepts_everything: bool,
     pub(crate) algorithms: WebPkiSupportedAlgorithms,
 }
@@ -44,7 +53,11 @@ impl Verified {
 }
 
 impl Trust {
-    pub(crate) fn new(all: Vec<CertificateDer<'static>>, provider: &Arc<CryptoProvider>) -> Trust {
+    pub(crate) fn new(
+        all: Vec<CertificateDer<'static>>,
+        source: Source,
+        provider: &Arc<CryptoProvider>,
+    ) -> Trust {
         let mut certificates = Vec::new();
         for der in all {
             if let Ok(subject) = Certificate::parse(&der).map(|certificate| certificate.canonical_subject) {
@@ -52,21 +65,16 @@ impl Trust {
             }
         }
         let algorithms = provider.signature_verification_algorithms;
-        Trust { certificates, vouches: true, allows_sha1: false, accepts_everything: false, algorithms }
-    }
-
-    /// Accepts signatures with SHA-1 too. Java does so below all CAs but the public ones that it ships.
-    pub(crate) fn allowing_sha1(self, allows_sha1: bool) -> Trust {
-        Trust { allows_sha1, ..self }
+        Trust { certificates, vouches: true, source, accepts_everything: false, algorithms }
     }
 
     /// Trusts `certificate` and nothing that it has signed.
     pub(crate) fn only(certificate: CertificateDer<'static>, provider: &Arc<CryptoProvider>) -> Trust {
-        Trust { vouches: false, ..Trust::new(vec![certificate], provider) }
+        Trust { vouches: false, ..Trust::new(vec![certificate], Source::Settings, provider) }
     }
 
     pub(crate) fn everything(provider: &Arc<CryptoProvider>) -> Trust {
-        Trust { accepts_everything: true, ..Trust::new(Vec::new(), provider) }
+        Trust { accepts_everything: true, ..Trust::new(Vec::new(), Source::Settings, provider) }
     }
 
     pub(crate) fn certificates(&self) -> Vec<Certificate<'_>> {
@@ -106,7 +114,7 @@ impl Trust {
                 trusted.push(Certificate::parse(der)?);
             }
         }
-        let chain = Search::new(&trusted, &sent, self.allows_sha1, now).run(&leaf);
+        let chain = Search::new(&trusted, &sent, self.source, purpose, now).run(&leaf);
         let chain = chain.map_err(|error| about(&leaf, error))?;
 
         let mut verified = Verified::default();

@@ -14,7 +14,7 @@ use crate::configs::{Parts, Peers, Side, all_of_ring};
 use crate::files::Contents;
 use crate::handshake::handshake;
 use crate::stores::Store;
-use crate::trust::Trust;
+use crate::trust::{Source, Trust};
 
 const CA: &str = "basicConstraints=critical,CA:TRUE";
 const MUTUAL: &str = "keystore.location=server.pem; client.auth=required";
@@ -99,7 +99,7 @@ fn refusals_name_their_cause() {
 
         let certificates =
             |name| Store::of_trust(&world.settings(""), world.read(name).as_bytes()).unwrap().certificates;
-        let trust = Trust::new(certificates("ca.crt"), &Arc::new(all_of_ring()));
+        let trust = Trust::new(certificates("ca.crt"), Source::Settings, &Arc::new(all_of_ring()));
         let at = |seconds| {
             let time = UnixTime::since_unix_epoch(std::time::Duration::from_secs(seconds));
             trust

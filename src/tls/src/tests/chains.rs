@@ -3,12 +3,16 @@
 use std::sync::Arc;
 
 use rustls::pki_types::{CertificateDer, UnixTime};
+use x509_parser::asn1_rs::FromDer;
+use x509_parser::x509::X509Name;
 
 use super::{LOCALHOST, World, assert_refused, in_world};
 use crate::certificate::Purpose;
 use crate::configs::all_of_ring;
+use crate::der::{self, OBJECT_ID, SEQUENCE};
+use crate::names::{self, CanonicalName};
 use crate::stores::Store;
-use crate::trust::Trust;
+use crate::trust::{Source, Trust};
 
 const CA: &str = "basicConstraints=critical,CA:TRUE";
 const ACCEPTED: &str = "";
@@ -71,10 +75,14 @@ impl World {
         Store::of_trust(&self.settings(""), text.as_bytes()).unwrap().certificates
     }
 
-    /// The verdict on a client that sends `chain`, without a connection and without SHA-1.
+    /// The verdict on a client that sends `chain`, without a connection.
     fn verdict(&self, chain: &[&str], trusted: &[&str]) -> Result<(), String> {
+        self.verdict_with(Source::Settings, chain, trusted)
+    }
+
+    fn verdict_with(&self, source: Source, chain: &[&str], trusted: &[&str]) -> Result<(), String> {
         let chain = self.certificates(chain);
-        let trust = Trust::new(self.certificates(trusted), &Arc::new(all_of_ring()));
+        let trust = Trust::new(self.certificates(trusted), source, &Arc::new(all_of_ring()));
         let verdict = trust.verify(&chain[0], &chain[1..], Purpose::Client, UnixTime::now());
         verdict.map(drop).map_err(|error| error.to_string())
     }
@@ -215,7 +223,7 @@ fn a_signature_is_checked_or_its_algorithm_is_named() {
             ("ca", "-sha512", "unsupported algorithm: ECDSA with SHA-512"),
             ("p521", "", "not supported: P-521"),
             ("short", "", "not supported: RSA with 1024 bits"),
-            ("rsa", "-sha1", "is signed with SHA-1, which needs its CA in ssl.truststore.location"),
+            ("rsa", "-sha1", ACCEPTED),
         ] {
             world.sign("ann", root, LOCALHOST, options);
             match reason {
@@ -225,10 +233,73 @@ fn a_signature_is_checked_or_its_algorithm_is_named() {
         }
 
         assert_eq!(world.client_name("ann", "rsa.crt").await.as_deref(), Ok("CN=ann"));
+        assert_refused(world.verdict_with(Source::System, &["ann"], &["rsa"]), "is signed with SHA-1");
         world.sign("ann", "rsa", LOCALHOST, "-md5");
         assert_refused(world.client_name("ann", "rsa.crt").await, "RSA with MD5");
         assert_refused(world.verdict(&["short"], &["short"]), "unsupported kind of key: RSA with 1024 bits");
     });
+}
+
+/// Java accepts all of these.
+#[test]
+fn below_the_cas_of_the_system_a_ca_keeps_its_extended_key_usage() {
+    in_world(async |world| {
+        world.issue("issuing", "/CN=issuing", "ca", CA);
+        world.issue("ann", "/CN=ann", "issuing", "extendedKeyUsage=clientAuth");
+        let verdict = |usage: &str| {
+            world.sign("issuing", "ca", &format!("{CA}\nextendedKeyUsage={usage}"), "-days 2");
+            world.verdict_with(Source::System, &["ann", "issuing"], &["ca"])
+        };
+
+        assert_eq!(verdict("clientAuth"), Ok(()));
+        assert_eq!(verdict("anyExtendedKeyUsage"), Ok(()));
+        assert_refused(verdict("emailProtection"), "CN=issuing lacks clientAuth");
+    });
+}
+
+#[test]
+fn each_link_must_be_a_ca_that_the_one_above_has_signed() {
+    in_world(async |world| {
+        world.issue("issuing", "/CN=issuing", "ca", CA);
+        world.issue("ann", "/CN=ann", "issuing", LOCALHOST);
+        // without extensions, it has version 1
+        for extensions in ["", "basicConstraints=CA:FALSE", "keyUsage=keyCertSign"] {
+            world.sign("issuing", "ca", extensions, "-days 2");
+            assert_refused(
+                world.verdict(&["ann", "issuing"], &["ca"]),
+                "CN=issuing has signed another, but lacks",
+            );
+        }
+
+        world.issue("impostor", "/CN=ca", "impostor", CA);
+        world.sign("issuing", "impostor", CA, "-days 2");
+        assert_refused(
+            world.verdict(&["ann", "issuing", "impostor", "ca"], &["ca"]),
+            "CN=issuing is not signed by the key that CN=ca has",
+        );
+
+        // the name of its issuer does not make a leaf a root of version 1
+        world.issue("namesake", "/CN=ca", "ca", "");
+        world.sign("ann", "namesake", LOCALHOST, "-days 2");
+        assert_refused(world.verdict(&["ann", "namesake"], &["ca"]), "lacks basicConstraints=CA:TRUE");
+    });
+}
+
+#[test]
+fn names_that_give_the_same_principal_are_the_same_for_name_constraints() {
+    const SET: u8 = 0x31;
+    const UTF8_STRING: u8 = 0x0C;
+    let read = |id: &[u8]| {
+        let attribute =
+            der::value(SEQUENCE, &[&der::value(OBJECT_ID, &[id]), &der::value(UTF8_STRING, &[b"Bank"])]);
+        let encoded = der::value(SEQUENCE, &[&der::value(SET, &[&attribute])]);
+        let (_, name) = X509Name::from_der(&encoded).unwrap();
+        assert_eq!(names::rfc2253(&name), "O=Bank");
+        CanonicalName::new(&name)
+    };
+
+    // 2.5.4.10, and the same with a leading zero in its last number
+    assert_eq!(read(&[0x55, 4, 10]), read(&[0x55, 4, 0x80, 10]));
 }
 
 /// Java ignores the constraints of a CA in the trust store.
@@ -258,13 +329,13 @@ fn no_changed_byte_leaves_a_chain_valid() {
         world.issue("issuing", "/CN=issuing", "ca", &format!("{CA}\n{extensions}"));
         world.issue("ann", "/CN=ann", "issuing", LOCALHOST);
         let [ann, issuing] = world.certificates(&["ann", "issuing"]).try_into().unwrap();
-        let trust = Trust::new(world.certificates(&["ca"]), &Arc::new(all_of_ring()));
+        let trust = Trust::new(world.certificates(&["ca"]), Source::Settings, &Arc::new(all_of_ring()));
         let is_valid = |issuing: Vec<u8>| {
             trust.verify(&ann, &[issuing.into()], Purpose::Client, UnixTime::now()).is_ok()
         };
 
         assert!(is_valid(issuing.to_vec()));
-        let signed = crate::der::Value::first(&issuing).unwrap().parts().unwrap()[0].encoded.len();
+        let signed = der::Value::first(&issuing).unwrap().parts().unwrap()[0].encoded.len();
         // the outer sequence starts with four bytes
         for index in 4..4 + signed {
             let mut changed = issuing.to_vec();
