@@ -1,8 +1,11 @@
 //! Config providers: replaces `${provider:[path:]key}` in values, and keeps the results out of messages.
 
+use std::cell::RefCell;
 use std::sync::Arc;
 
-use milena_config::{AllowList, ConfigError, ConfigSources, Origin, PathRules, Setting, resolve_providers};
+use milena_config::{
+    AllowList, ConfigError, ConfigSources, ForbiddenPath, Origin, PathRules, Setting, resolve_providers,
+};
 use milena_connect_api::{Config, Problem};
 use milena_runtime::Runtime;
 
@@ -28,6 +31,14 @@ struct Limits {
 struct Confined<'a> {
     sources: &'a dyn ConfigSources,
     rules: PathRules,
+    /// The paths that it was asked for.
+    paths: RefCell<Vec<String>>,
+}
+
+/// A file from which a variable of a connector has got its value.
+struct ProvidedFile {
+    provider: String,
+    path: String,
 }
 
 impl ConfigSources for Confined<'_> {
@@ -36,6 +47,7 @@ impl ConfigSources for Confined<'_> {
     }
 
     fn file(&self, path: &str) -> Result<Option<Vec<u8>>, String> {
+        self.paths.borrow_mut().push(path.to_owned());
         self.sources.file_within(path, &self.rules)
     }
 }
@@ -59,6 +71,20 @@ pub(crate) struct Resolved {
     pub secrets: Secrets,
     /// The variables without a value.
     pub problems: Vec<Problem>,
+    /// The files behind each key.
+    files: Vec<(String, Vec<ProvidedFile>)>,
+}
+
+impl Resolved {
+    /// `written` without any provided value, since `key` has reached a forbidden file.
+    fn refused(written: &Config, key: &str, reason: &ForbiddenPath) -> Resolved {
+        Resolved {
+            config: written.clone(),
+            secrets: Secrets::default(),
+            problems: vec![Problem::invalid(key, written.get(key).unwrap_or_default(), reason)],
+            files: Vec::new(),
+        }
+    }
 }
 
 /// Provided values, the longest first, each with its variable.
@@ -96,18 +122,35 @@ impl Providers {
         if self.settings.is_empty() {
             return self.resolve(written);
         }
-        let (providers, written) = (self.clone(), written.clone());
-        runtime.blocking(move || providers.resolve(&written)).await
+        let providers = self.clone();
+        let copy = written.clone();
+        let resolved = runtime.blocking(move || providers.resolve(&copy)).await;
+
+        // The sources of a program need not implement `file_within`, and then they have ignored the rules.
+        let Some(limits) = &self.limits else { return resolved };
+        for (key, files) in &resolved.files {
+            for file in files {
+                if let Some(storage) = runtime.storage.confined(self.rules_of(&file.provider, limits))
+                    && let Err(error) = storage.check_path(&file.path).await
+                    && let Some(reason) = ForbiddenPath::of(&error)
+                {
+                    return Resolved::refused(written, key, reason);
+                }
+            }
+        }
+        resolved
     }
 
     pub fn resolve(&self, written: &Config) -> Resolved {
         let (mut config, mut secrets, mut problems) = (Config::default(), Vec::new(), Vec::new());
+        let mut files = Vec::new();
         for (key, value) in &written.0 {
             let mut resolved = String::new();
+            let mut files_of_key = Vec::new();
             for piece in value.split_inclusive('}') {
                 let (text, variable) = piece.split_at(piece.rfind("${").unwrap_or(piece.len()));
                 resolved.push_str(text);
-                match self.value(variable) {
+                match self.value(variable, &mut files_of_key) {
                     Ok(Some(found)) => {
                         resolved.push_str(&found);
                         // a message may show one item of a list
@@ -122,15 +165,16 @@ impl Providers {
                 }
             }
             config.0.insert(key.clone(), resolved);
+            files.push((key.clone(), files_of_key));
         }
         secrets.retain(|(value, _)| !value.is_empty());
         secrets.sort_by(|a, b| b.0.len().cmp(&a.0.len()).then(a.cmp(b)));
         secrets.dedup();
-        Resolved { config, secrets: Secrets(secrets), problems }
+        Resolved { config, secrets: Secrets(secrets), problems, files }
     }
 
-    /// `None` if `variable` names no provider, as in `${topic}`.
-    fn value(&self, variable: &str) -> Result<Option<String>, String> {
+    /// `None` if `variable` names no provider, as in `${topic}`. Adds the file that has the value to `files`.
+    fn value(&self, variable: &str, files: &mut Vec<ProvidedFile>) -> Result<Option<String>, String> {
         let inner = variable.strip_prefix("${").and_then(|rest| rest.strip_suffix('}'));
         let Some((provider, reference)) = inner.and_then(|inner| inner.split_once(':')) else {
             return Ok(None);
@@ -148,7 +192,13 @@ impl Providers {
         let mut settings = self.settings.clone();
         settings.push(Setting { key: String::new(), value: variable.to_owned(), origin: Origin::Default });
         match resolve_providers(settings, sources).map(|mut settings| settings.pop()) {
-            Ok(Some(Setting { value, origin: Origin::Provided { .. }, .. })) => Ok(Some(value)),
+            Ok(Some(Setting { value, origin: Origin::Provided { .. }, .. })) => {
+                let paths = confined.map(|confined| confined.paths.into_inner()).unwrap_or_default();
+                for path in paths {
+                    files.push(ProvidedFile { provider: provider.to_owned(), path });
+                }
+                Ok(Some(value))
+            }
             Ok(_) => Err(format!("the provider {provider} has no such value, or may not read it")),
             Err(ConfigError::Variable { reason, .. }) => Err(reason),
             Err(error) => Err(error.to_string()),
@@ -165,15 +215,20 @@ impl Providers {
             return Err(format!("the environment variable {name} is part of the server's own configuration"));
         }
 
-        // A provider's own list takes the place of the worker's. The provider has compared it with the path as
-        // written; here it also holds for the place that links lead to.
+        let rules = self.rules_of(provider, limits);
+        Ok(Some(Confined { sources: &*self.sources, rules, paths: RefCell::default() }))
+    }
+
+    /// A provider's own list takes the place of the worker's. The provider compares it with the path as written;
+    /// in these rules it also holds for the place that links lead to.
+    fn rules_of(&self, provider: &str, limits: &Limits) -> PathRules {
         let mut rules = limits.rules.clone();
         let key = format!("config.providers.{provider}.param.allowed.paths");
         let paths: Vec<String> = self.list(&key).into_iter().map(str::to_owned).collect();
         if !paths.is_empty() {
             rules.allowed = Some(AllowList { key, paths });
         }
-        Ok(Some(Confined { sources: &*self.sources, rules }))
+        rules
     }
 
     fn list(&self, key: &str) -> Vec<&str> {
@@ -181,5 +236,50 @@ impl Providers {
             return Vec::new();
         };
         setting.value.split(',').map(str::trim).filter(|item| !item.is_empty()).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use milena_config::parse_properties;
+    use milena_host::{Host, HostOptions};
+
+    use super::*;
+
+    /// Has every file, and does not implement `file_within`.
+    struct AllFiles;
+
+    impl ConfigSources for AllFiles {
+        fn variable(&self, _: &str) -> Option<String> {
+            None
+        }
+
+        fn file(&self, _: &str) -> Result<Option<Vec<u8>>, String> {
+            Ok(Some(b"password=hunter2".to_vec()))
+        }
+    }
+
+    #[test]
+    fn the_rules_hold_for_sources_that_ignore_them() {
+        let text = "config.providers=file\n\
+            config.providers.file.class=org.apache.kafka.common.config.provider.FileConfigProvider";
+        let settings = parse_properties(text, "worker").unwrap();
+        let mut providers = Providers::new(&settings, Arc::new(AllFiles)).unwrap();
+        let allowed = AllowList { key: "the.list".to_owned(), paths: vec!["listed".to_owned()] };
+        let rules = PathRules { allowed: Some(allowed), denied: vec!["listed/worker".to_owned()] };
+        providers.confine(rules, OwnSecrets::default());
+
+        let host = Host::new(HostOptions::default()).unwrap();
+        let fetch = |path: &str| {
+            let written: Config = [("topic", format!("${{file:{path}:password}}"))].into_iter().collect();
+            host.block_on(providers.fetch(&host.runtime(), &written))
+        };
+
+        assert_eq!(fetch("listed/database").config.get("topic"), Some("hunter2"));
+        for (path, reason) in [("other/database", "the.list"), ("listed/worker", "own configuration")] {
+            let resolved = fetch(path);
+            assert_ne!(resolved.config.get("topic"), Some("hunter2"));
+            assert!(resolved.problems[0].message.contains(reason), "{}", resolved.problems[0].message);
+        }
     }
 }
