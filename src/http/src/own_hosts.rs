@@ -1,4 +1,4 @@
-//! The host names under which a loopback listener without authentication answers.
+//! The host names under which a listener without authentication answers.
 //!
 //! Any web site can point its own name at 127.0.0.1 (DNS rebinding). The browser then lets the site's pages read the
 //! listener's answers, and the only sign of that is the site's name in `Host`.
@@ -7,7 +7,7 @@ use std::net::IpAddr;
 
 use hyper::header::HOST;
 use hyper::http::uri::Authority;
-use milena_config::{Endpoint, HttpConfig};
+use milena_config::{ClientAuth, Endpoint, HttpConfig};
 
 use crate::Head;
 
@@ -19,8 +19,27 @@ pub(crate) struct OwnHosts {
 }
 
 impl OwnHosts {
+    /// `None` if the listener for `at`, which is bound to `address`, answers to every name.
+    pub fn of_listener(
+        at: &Endpoint,
+        address: IpAddr,
+        config: &HttpConfig,
+        has_gate: bool,
+    ) -> Option<OwnHosts> {
+        let needs_certificate =
+            config.tls.as_ref().is_some_and(|tls| tls.client_auth == ClientAuth::Required);
+        if has_gate || needs_certificate || !config.users.is_empty() {
+            return None;
+        }
+
+        // A container listens at all addresses even if only the loopback of its host leads there. So a list of names
+        // holds at any address.
+        let is_loopback = address.to_canonical().is_loopback();
+        (is_loopback || !config.allowed_hosts.is_empty()).then(|| OwnHosts::new(at, config))
+    }
+
     /// The name in `at`, those of `milena.http.allowed.hosts`, and those of the sites that may even make changes.
-    pub fn new(at: &Endpoint, config: &HttpConfig) -> OwnHosts {
+    fn new(at: &Endpoint, config: &HttpConfig) -> OwnHosts {
         let mut texts = vec![at.host.as_str()];
         texts.extend(config.allowed_hosts.iter().map(String::as_str));
         for origin in &config.allowed_origins {

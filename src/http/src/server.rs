@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use hyper::body::Incoming;
 use hyper::header::{HeaderValue, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS};
-use milena_config::{ClientAuth, Endpoint, HttpConfig};
+use milena_config::{Endpoint, HttpConfig};
 use milena_runtime::io::AsyncReadExt;
 use milena_runtime::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use milena_runtime::{BoxFuture, Connection, Lane, Listener, Runtime, Shared, Task, io, select};
@@ -94,19 +94,14 @@ impl Server {
         let listener = runtime.network.listen(&at.host, at.port).await?;
         let address = listener.local_addr();
         let [requests, open_bodies] = [(); 2].map(|()| Arc::new(Semaphore::new(config.max_requests)));
-
-        // Without authentication, only its address protects a loopback listener.
-        let authenticates = protection.gate.is_some()
-            || !config.users.is_empty()
-            || config.tls.as_ref().is_some_and(|tls| tls.client_auth == ClientAuth::Required);
-        let is_open_on_loopback = !authenticates && address.ip().to_canonical().is_loopback();
+        let own_hosts = OwnHosts::of_listener(at, address.ip(), config, protection.gate.is_some());
 
         let port = Arc::new(Port {
             runtime: runtime.clone(),
             config: config.clone(),
             service,
             protection,
-            own_hosts: is_open_on_loopback.then(|| OwnHosts::new(at, config)),
+            own_hosts,
             uploads: Uploads::new(runtime, config),
             requests,
             open_bodies,

@@ -1,6 +1,7 @@
-//! The names under which a loopback listener answers.
+//! The names under which a listener answers.
 
 use super::*;
+use crate::own_hosts::OwnHosts;
 
 #[test]
 fn an_open_loopback_listener_answers_only_to_its_own_names() {
@@ -32,6 +33,21 @@ fn an_open_loopback_listener_answers_only_to_its_own_names() {
         }
         assert_eq!(server.status("GET http://site.test/", "Host: localhost\n\n").await, 403);
     });
+}
+
+#[test]
+fn a_list_of_names_holds_at_any_address() {
+    let at = Endpoint::parse("0.0.0.0:8083").unwrap();
+    let answers = |settings: &str, host: &str| {
+        let (settings, _) = Settings::from(parse_properties(settings, "test").unwrap()).unwrap();
+        let config = HttpConfig::new(&settings).unwrap();
+        let (head, ()) = hyper::Request::get("/").header("Host", host).body(()).unwrap().into_parts();
+        let own = OwnHosts::of_listener(&at, at.host.parse().unwrap(), &config, false);
+        own.is_none_or(|own| own.are_named_by(&head))
+    };
+    assert!(answers("", "site.test"));
+    assert!(answers("milena.http.allowed.hosts=connect", "connect:8083"));
+    assert!(!answers("milena.http.allowed.hosts=connect", "site.test"));
 }
 
 #[test]
