@@ -263,6 +263,24 @@ fn no_connector_names_a_secret_of_the_node() {
 }
 
 #[test]
+fn no_connector_reaches_the_files_and_variables_of_an_image() {
+    let folder =
+        Folder::new("image-secrets", &format!("{SASL}{CONNECT}milena.connect.allowed.paths=.\n"), "");
+    folder.write("controller-password", SECRET);
+    let mut command = folder.command();
+    command.env("KAFKA_MOUNTED_CONF_DIR", "mounted");
+    command.env("KAFKA_CONTROLLER_PASSWORD_FILE", "controller-password");
+    command.env("JAVA_TOOL_OPTIONS", format!("-Djavax.net.ssl.trustStorePassword={SECRET}"));
+    let (_server, api) = serve(&mut command);
+
+    // This node has no use for the password. Its next start would read the JAAS file, which does not exist yet.
+    api.assert_refuses(&source("controller-password", "lines"), OWN);
+    api.assert_refuses(&sink("mounted/kafka_jaas.conf"), OWN);
+    api.assert_refuses(&source("in.txt", "${env:JAVA_TOOL_OPTIONS}"), OWN);
+    api.create("beside", &source("mounted/in.txt", "lines"));
+}
+
+#[test]
 fn a_link_that_appears_later_leads_to_no_secret() {
     let folder = Folder::new("later-link", &format!("{OPEN}# {SECRET}\n"), "");
     folder.write("in/first.txt", "first\n");

@@ -25,6 +25,8 @@ use super::sources::{self, LocalSources};
 
 /// The variables of Kafka's container images and of Milena's commands.
 const VARIABLE_PREFIXES: [&str; 2] = ["KAFKA_", "MILENA_"];
+/// The variables that every JVM reads. The node takes settings from them, such as the password of a trust store.
+const JAVA_VARIABLES: [&str; 2] = ["JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS"];
 
 static RECORDED: Mutex<OwnSecrets> =
     Mutex::new(OwnSecrets { paths: BTreeSet::new(), variables: BTreeSet::new() });
@@ -64,12 +66,8 @@ pub fn of_node(config: &ServerConfig) -> Result<OwnSecrets, Problem> {
         add_log_directory(&mut own, directory);
     }
     add_sql_server(&mut own, config)?;
+    add_environment(&mut own);
 
-    for (name, _) in sources::variables() {
-        if VARIABLE_PREFIXES.iter().any(|prefix| name.starts_with(prefix)) {
-            own.variables.insert(name);
-        }
-    }
     own.extend(recorded());
     Ok(own)
 }
@@ -82,6 +80,20 @@ pub fn add_dynamic(own: &mut OwnSecrets, node: &Node, id: NodeId) {
         for (key, value) in snapshot.image.overrides(&resource) {
             own.add_named_by(key, value);
         }
+    }
+}
+
+fn add_environment(own: &mut OwnSecrets) {
+    own.variables.extend(JAVA_VARIABLES.map(str::to_owned));
+    for (name, value) in sources::variables() {
+        if !VARIABLE_PREFIXES.iter().any(|prefix| name.starts_with(prefix)) {
+            continue;
+        }
+        // Such a file holds the value of a variable. A start script may have read it, or only other nodes need it.
+        if name.ends_with("_FILE") {
+            own.paths.insert(value.trim().to_owned());
+        }
+        own.variables.insert(name);
     }
 }
 

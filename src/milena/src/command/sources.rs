@@ -27,6 +27,10 @@ impl ConfigSources for LocalSources {
     }
 
     fn file(&self, path: &str) -> Result<Option<Vec<u8>>, String> {
+        // A missing file counts too: the next start would read one that a connector has put there.
+        if !Path::new(path).exists() {
+            own_secrets::record_file(path);
+        }
         match Path::new(path).is_file() {
             true => read(path).map(Some).map_err(|error| error.to_string()),
             false => Ok(None),
