@@ -429,6 +429,30 @@ def frozen_before_committing():
     expect("a session was ended", "terminating connection due to administrator command" in Path(postgres.log).read_text("utf-8"), True)
 
 
+def sinks_of_two_clusters():
+    """Group and topic have the same names in both. One sink waits for its table, and the other must not end its session."""
+    database("regions", "CREATE TABLE regions (id int PRIMARY KEY, n int); CREATE TABLE west (LIKE regions INCLUDING ALL)")
+    produce("regions", [(1, {"n": 1})])
+    west = Broker(stack)
+    west_worker = Worker(stack, west)
+    records = broker.kcat("-Ce", "-K", "\t", "-t", "regions").stdout
+    expect("kcat", west.kcat("-P", "-K", "\t", "-t", "regions", input=records).returncode, 0)
+
+    with subprocess.Popen(postgres.psql("regions"), stdin=subprocess.PIPE, text=True) as blocker:
+        print("BEGIN; LOCK TABLE regions;", file=blocker.stdin, flush=True)
+        locks = "SELECT pid FROM pg_locks WHERE relation = 'regions'::regclass AND "
+        until("the table is locked", lambda: postgres.sql(locks + "granted", "regions"))
+        worker.put("regions", confluent_sink("regions"))
+        session = until("the task waits for the table", lambda: postgres.sql(locks + "NOT granted", "regions"))
+
+        west_worker.put("regions", confluent_sink("regions", table_name_format="west"))
+        until("the other sink writes", lambda: west_worker.check("regions") and postgres.sql("SELECT n FROM west", "regions"))
+        expect("the session that waits", postgres.sql(locks + "NOT granted", "regions"), session)
+    stop("regions")
+    west_worker.kill()
+    west.kill()
+
+
 def fence_allows_going_back():
     """Offsets are reset; then connector and topic are created again; then the user may not take locks."""
     database("back", "CREATE TABLE back (id int PRIMARY KEY, n int)")
@@ -566,7 +590,7 @@ CHECKS = [
 
 CHECKS += [
     frozen_before_writing, frozen_while_writing, frozen_before_committing, fence_allows_going_back, assignment_casts, recipe_keeps_nulls, binary_outbox,
-    sink_validation, refusals_in_a_large_batch,
+    sink_validation, refusals_in_a_large_batch, sinks_of_two_clusters,
 ]  # fmt: skip
 
 with scratch() as stack:

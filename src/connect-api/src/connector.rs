@@ -63,10 +63,11 @@ pub trait Sink: Send {
 
 /// The right of a sink task to a partition. A task that was frozen or cut off may have lost it without knowing.
 pub trait Ownership: Sync {
-    /// A name for the partition within the consumer group, which is the same for each of its owners.
+    /// A name for the partition, its consumer group and its cluster. It is the same for each owner of the partition.
     fn name(&self) -> String;
 
-    /// Asks the coordinator of the group. `Ok` means that no later owner had the partition when the call began.
+    /// Asks the coordinator of the group, which costs one offset commit. `Ok` means that no later owner had the
+    /// partition when the call began.
     fn confirm(&self) -> BoxFuture<'_, Result<()>>;
 }
 

@@ -14,6 +14,7 @@ use milena_runtime::sync::Mutex;
 use milena_runtime::{Lane, Runtime, Shared, Signal, Task};
 
 use crate::assignment::TaskId;
+use crate::failure::Failure;
 use crate::group::Membership;
 use crate::plugins::Plugins;
 use crate::reporter::Reports;
@@ -242,6 +243,14 @@ impl Inner {
         match Role::Admin.security(&self.config.values, connector) {
             Some(_) => self.client_of(Role::Admin, connector, &client_config(Lane::Data)).await,
             None => Ok(self.client.clone()),
+        }
+    }
+
+    /// The id of the Kafka cluster.
+    pub async fn cluster_id(&self) -> Result<Option<String>> {
+        match self.client.cluster().await.cluster_id {
+            Some(id) => Ok(Some(id)),
+            None => Ok(self.client.describe_cluster().await.map_err(Failure::into_error)?.cluster_id),
         }
     }
 

@@ -15,7 +15,6 @@ use milena_http::{Request, Response, Service, StatusCode, Target, encode, header
 use milena_runtime::{BoxFuture, Shared};
 use serde_json::{Value as Json, json};
 
-use crate::failure::Failure;
 use crate::store::configs::{Connector, Target as State};
 use crate::worker::Inner;
 
@@ -195,10 +194,7 @@ fn find(worker: &Inner, name: &str) -> Result<Connector, Refusal> {
 }
 
 async fn about(worker: &Inner) -> Answer {
-    let id = match worker.client.cluster().await.cluster_id {
-        Some(id) => Some(id),
-        None => worker.client.describe_cluster().await.map_err(Failure::into_error)?.cluster_id,
-    };
+    let id = worker.cluster_id().await?;
     ok(json!({ "version": crate::VERSION, "commit": "unknown", "kafka_cluster_id": id }))
 }
 

@@ -8,6 +8,8 @@ use crate::failure::Failure;
 /// A partition that the task has read records from.
 pub(super) struct OwnedPartition {
     pub committer: Committer,
+    /// Sinks of several clusters may write to one system, with the same names of groups and topics.
+    pub cluster_id: String,
     pub group: String,
     pub partition: TopicPartition,
     /// The first record that the task has read since its last commit.
@@ -16,7 +18,7 @@ pub(super) struct OwnedPartition {
 
 impl Ownership for OwnedPartition {
     fn name(&self) -> String {
-        format!("{} {}", self.group, self.partition)
+        format!("{} of the group {} in the cluster {}", self.partition, self.group, self.cluster_id)
     }
 
     /// Commits the position that the group already has. The coordinator accepts that only from a present member.

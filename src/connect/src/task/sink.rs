@@ -33,6 +33,7 @@ struct Running<'t> {
     sink: Box<dyn Sink>,
     codec: Codec<'t>,
     consumer: Consumer,
+    cluster_id: String,
     group: String,
     dead_letters: Option<DeadLetters>,
     /// When the first record came that is not committed.
@@ -62,6 +63,7 @@ impl<'t> Running<'t> {
         let (codec, settings) = (Codec::new(task, config)?, task.client_settings(config, false));
         let dead_letters = DeadLetters::open(task, config, &settings).await?;
         let sink = open(task.context(config, Vec::new())).await?;
+        let cluster_id = task.worker.cluster_id().await?.unwrap_or_default();
         let group = sink_group(&task.id.connector, config);
         let client = task.worker.client_of(Role::Consumer, config, &settings.consumer_client).await?;
         let consumer =
@@ -79,6 +81,7 @@ impl<'t> Running<'t> {
             sink,
             codec,
             consumer,
+            cluster_id,
             group,
             dead_letters,
             uncommitted_since: None,
@@ -122,6 +125,7 @@ impl<'t> Running<'t> {
         let Some(first) = raws.first() else { return Ok(()) };
         let owned = OwnedPartition {
             committer: self.consumer.committer(),
+            cluster_id: self.cluster_id.clone(),
             group: self.group.clone(),
             partition: at.clone(),
             first_uncommitted: *self.first_uncommitted.entry(at.clone()).or_insert(first.offset),
