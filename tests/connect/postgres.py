@@ -76,8 +76,8 @@ def encryption():
     server.sql("".join(f"CREATE ROLE {user} SUPERUSER LOGIN PASSWORD 'hunter';" for user in ("secure", "holder", "open")))
     full, holder = {"sslmode": "verify-full", "sslrootcert": f"{folder}/ca.crt"}, {"user": "holder", "sslcert": f"{folder}/holder.crt", "sslpassword": "hunter"}
     cases = [
-        ({"sslmode": "disable"}, "no encryption"), ({"sslmode": "allow"}, None), ({}, None), ({"user": "open"}, None), (full, None),
-        ({"user": "open", "sslmode": "require"}, "SSL encryption"), ({"sslmode": "verify-full"}, "TLS to Postgres failed"),
+        ({"sslmode": "disable"}, "no pg_hba.conf entry"), ({"sslmode": "allow"}, None), ({}, None), ({"user": "open"}, None), (full, None),
+        ({"user": "open", "sslmode": "require"}, "no pg_hba.conf entry"), ({"sslmode": "verify-full"}, "TLS to Postgres failed"),
         ({**full, "hostname": "localhost"}, "TLS to Postgres failed"), ({**full, "hostname": "localhost", "sslmode": "verify-ca"}, None),
         ({"sslmode": "verify-ca", "sslrootcert": f"{folder}/other.crt"}, "TLS to Postgres failed"), ({**full, "sslrootcert": f"{folder}/none"}, f"{folder}/none"),
         ({**full, "user": "holder"}, "client certificate"), ({**full, **holder, "sslkey": f"{folder}/holder.key", "sslpassword": ""}, None),

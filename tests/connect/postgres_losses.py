@@ -352,7 +352,7 @@ def filtered_partitions() -> None:
     tables = """CREATE TABLE t (id int PRIMARY KEY, note text) PARTITION BY RANGE (id); CREATE TABLE t_1 PARTITION OF t DEFAULT;
         INSERT INTO t VALUES (1, 'a'), (200, 'b'); CREATE PUBLICATION dbz_publication FOR """
     part, whole = [{"id": 1}], [{"id": 1, "note": "a"}, {"id": 200, "note": "b"}]
-    cases = {
+    cases: dict[str, tuple[str, dict[str, object]]] = {
         "via_root": ("TABLE t (id) WHERE (id < 100) WITH (publish_via_partition_root)", {"t": part, "t_1": part}),
         "via_leaf": ("TABLE t_1 (id) WHERE (id < 100)", {"t": [], "t_1": part}),
         "via_schema": ("TABLES IN SCHEMA public, TABLE t_1 WHERE (id < 100)", {"t": whole, "t_1": whole}),
