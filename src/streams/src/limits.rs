@@ -108,14 +108,20 @@ impl Instance {
     /// If `error` says that a broker has refused a record, the limits were wrong. Returns whether they have changed
     /// since `used`, so that the next attempt may skip the record.
     pub(crate) async fn learn_from_refusal(&self, error: &StreamsError, used: &LimitsByTopic) -> bool {
-        let StreamsError::Write(TransactionError::Produce(ProduceError::Refused { code, .. })) = error else {
+        let StreamsError::Write(TransactionError::Produce(ProduceError::Refused { code, message, .. })) =
+            error
+        else {
             return false;
         };
+        // A topic that validates schemas answers with INVALID_RECORD too, and it does accept null keys.
+        let blames_compaction =
+            message.as_ref().is_some_and(|text| text.to_lowercase().contains("compacted"));
+
         let default = TopicLimits::of_default_topic();
         let mut assumed = self.limits.with_now(|known| known.assumed);
         match code {
             ErrorCode::InvalidTimestamp => assumed.timestamp_after_max_ms = default.timestamp_after_max_ms,
-            ErrorCode::InvalidRecord => assumed.is_compacted = true,
+            ErrorCode::InvalidRecord => assumed.is_compacted |= blames_compaction,
             ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge => {
                 assumed.max_message_bytes = default.max_message_bytes;
             }
