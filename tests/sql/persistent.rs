@@ -33,7 +33,11 @@ fn sql_settings(scratch: &Scratch, name: &str, more: &str) -> String {
 
 impl Node {
     fn start(name: &str) -> Node {
-        let scratch = Scratch::new(name);
+        Node::start_in(Scratch::new(name), &[])
+    }
+
+    /// `more` are further settings of the broker.
+    fn start_in(scratch: Scratch, more: &[&str]) -> Node {
         let config = format!("milena.sql.config={}", sql_settings(&scratch, "sql", ""));
         let settings = [
             "http.listeners=sql://127.0.0.1:0",
@@ -42,16 +46,16 @@ impl Node {
             "transaction.state.log.num.partitions=1",
             &config,
         ];
-        let arguments = settings.map(|setting| ["--set", setting]).concat();
+        let arguments = Vec::from_iter(settings.iter().chain(more).flat_map(|setting| ["--set", *setting]));
         let mut server = Server::start(&scratch.path().join("data"), ANY_PORT, &arguments);
         let url = server.wait_for("sql at ").split_once("sql at ").unwrap().1.to_owned();
         Node { server, url, scratch }
     }
 
-    /// Starts a second server of the same service, and waits until it takes statements.
-    fn add_server(&self) -> Starting {
+    /// Starts a second server with the settings `more`, waits until it takes statements, and returns it with its URL.
+    fn add_server(&self, more: &str) -> (Starting, String) {
         let url = format!("http://127.0.0.1:{}", free_port());
-        let config = sql_settings(&self.scratch, "second", &format!("listeners={url}"));
+        let config = sql_settings(&self.scratch, "second", &format!("listeners={url}\n{more}"));
         let server = Starting::of(&mut milena(&[
             "sql-server",
             "--bootstrap",
@@ -60,7 +64,15 @@ impl Node {
             &config,
         ]));
         wait_for("the second server", || run(&["sql", "-s", &url, "SHOW STREAMS"], "").ok());
-        server
+        (server, url)
+    }
+
+    /// The group of the query that fills the stream `NAMED`.
+    fn group_of_named(&self) -> String {
+        wait_for("the group", || {
+            let groups = run(&["group", "list", "-b", &self.server.address], "").ok()?;
+            groups.split_whitespace().find(|word| word.contains("CSAS_NAMED")).map(str::to_owned)
+        })
     }
 
     fn cli(&self, arguments: &[&str], input: &str) {
@@ -167,17 +179,43 @@ fn a_stream_finds_the_rows_of_its_time_in_a_backlog() {
 fn a_second_server_does_not_change_the_rows_of_a_backlog() {
     let node = Node::start("sql-two-servers");
     let expected = fill_shop(&node);
-    let _second = node.add_server();
+    let _second = node.add_server("");
 
     node.sql(&format!("CREATE STREAM named AS {ORDERS_WITH_CUSTOMERS};"));
     assert_same_rows("two servers", node.rows("SELECT id, customer, version FROM named", STEPS), &expected);
 
-    let group = wait_for("the group", || {
-        let groups = run(&["group", "list", "-b", &node.server.address], "").ok()?;
-        groups.split_whitespace().find(|word| word.contains("CSAS_NAMED")).map(str::to_owned)
-    });
-    let second_state = node.scratch.path().join("second").join(group);
+    let second_state = node.scratch.path().join("second").join(node.group_of_named());
     wait_for("the second server to run the query too", || second_state.exists().then_some(()));
+}
+
+#[test]
+fn after_a_crash_a_join_does_not_wait_for_the_sessions_of_its_old_threads() {
+    let endless_sessions =
+        ["group.streams.session.timeout.ms=3600000", "group.streams.max.session.timeout.ms=3600000"];
+    let node = Node::start_in(Scratch::new("sql-crashed-join"), &endless_sessions);
+    let expected = fill_shop(&node);
+    node.sql(&format!("SET 'num.stream.threads'='2'; CREATE STREAM named AS {ORDERS_WITH_CUSTOMERS};"));
+
+    let group = node.group_of_named();
+    wait_for("two threads with tasks", || {
+        let text = run(&["group", "describe", &group, "--json", "-b", &node.server.address], "").ok()?;
+        let groups: serde_json::Value = serde_json::from_str(&text).unwrap();
+        let members = groups[0]["members"].as_array()?;
+        let working = members.iter().filter(|member| member["tasks"]["active"][0].is_string());
+        (working.count() == 2).then_some(())
+    });
+    assert_same_rows(
+        "before the crash",
+        node.rows("SELECT id, customer, version FROM named", STEPS),
+        &expected,
+    );
+
+    let Node { server, scratch, .. } = node;
+    server.kill();
+    let node = Node::start_in(scratch, &endless_sessions);
+    let orders = (0..100).map(|id| format!("late{id}|{{\"customer\":\"{}\",\"ts\":1}}\n", id % 7));
+    node.produce("orders", &String::from_iter(orders));
+    node.rows("SELECT id FROM named WHERE id LIKE 'late%'", 100);
 }
 
 #[test]
@@ -329,4 +367,37 @@ fn a_query_goes_on_when_its_topic_gets_a_lower_limit() {
     wait_for("the row after it", || {
         (node.sql("SELECT id FROM copies WHERE id > 1 LIMIT 1") == ["3"]).then_some(())
     });
+}
+
+#[test]
+fn without_describe_configs_a_query_skips_only_what_the_broker_has_objected_to() {
+    let authorizer = [
+        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "allow.everyone.if.no.acl.found=true",
+    ];
+    let mut node = Node::start_in(Scratch::new("sql-unknown-limits"), &authorizer);
+    // the node's own server is a super user
+    let (_server, url) = node.add_server("ksql.service.id=limited_");
+    node.url = url;
+
+    node.cli(&["topic", "create", "compacted", "--set", "cleanup.policy=compact"], "");
+    node.cli(&["topic", "create", "validated", "--set", "confluent.value.schema.validation=true"], "");
+    for topic in ["compacted", "validated"] {
+        node.cli(&["acl", "allow", "User:*", "--topic", topic, "-o", "read,write,describe"], "");
+    }
+    node.sql(
+        "CREATE STREAM events (k STRING KEY, id INT) WITH (kafka_topic='events', value_format='JSON', partitions=1);
+         INSERT INTO events (id) VALUES (1);
+         CREATE STREAM compacted WITH (kafka_topic='compacted') AS SELECT * FROM events;
+         CREATE STREAM validated WITH (kafka_topic='validated') AS SELECT * FROM events;",
+    );
+
+    assert!(node.problems("compacted", 1).contains("topic events, partition 0, offset 0"));
+
+    // No JSON has a schema id, so the record is not at fault. It must still be there when the topic is put right.
+    let is_stopped = |line: &String| line.contains("CSAS_VALIDATED") && line.contains("ERROR");
+    wait_for("the error", || node.sql("SHOW QUERIES").iter().any(is_stopped).then_some(()));
+    node.cli(&["acl", "allow", "User:*", "--topic", "validated", "-o", "all"], "");
+    node.cli(&["topic", "alter", "validated", "--set", "confluent.value.schema.validation=false"], "");
+    assert_eq!(node.rows("SELECT id FROM validated", 1), ["1"]);
 }

@@ -22,6 +22,8 @@ use crate::plan::{Target, topology};
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// How long the server that has accepted a statement may take to join the group of its query.
 const JOIN_PATIENCE: Duration = Duration::from_secs(10);
+/// After this time, the log says for which query a join waits.
+const LONG_WAIT: Duration = Duration::from_secs(10);
 
 fn depends_on_order(query: &Persistent, config: &StreamsConfig) -> bool {
     let joins_stream = query.plan.inputs.len() > 1 && query.plan.inputs[0].source.kind == SourceKind::Stream;
@@ -30,7 +32,7 @@ fn depends_on_order(query: &Persistent, config: &StreamsConfig) -> bool {
 }
 
 /// Whether one thread should process the backlog of `query` alone.
-pub(super) fn needs_single_thread(query: &Persistent, topology: &Topology, config: &StreamsConfig) -> bool {
+fn needs_single_thread(query: &Persistent, topology: &Topology, config: &StreamsConfig) -> bool {
     let is_repartitioned = topology.subtopologies().len() > 1;
     is_repartitioned && depends_on_order(query, config)
 }
@@ -69,7 +71,9 @@ impl Server {
             let writers =
                 topology(&application, &writer.plan, &Target::Client, &KnownSchemas::new(), &around)?;
             select! {
-                () = self.until_halted(&writer, &application) => {}
+                () = self.until_halted(&writer, &application, &query.id) => {
+                    tracing::warn!("query {} starts without waiting for {}, which does not run", query.id, writer.id);
+                }
                 caught_up = until_caught_up(client, &writers) => if let Err(error) = caught_up {
                     tracing::warn!("query {} starts without waiting for {}: {error}", query.id, writer.id);
                 },
@@ -86,8 +90,32 @@ impl Server {
         Ok(())
     }
 
-    /// Returns when `query` is paused, terminated or has failed.
-    async fn until_halted(&self, query: &Persistent, application: &str) {
+    /// Whether `query` should have one thread, and not all that `config` gives it, until it has caught up.
+    pub(super) async fn starts_with_one_thread(
+        &self,
+        query: &Persistent,
+        own: &Topology,
+        config: &StreamsConfig,
+    ) -> Result<bool> {
+        if config.threads == 1 || !needs_single_thread(query, own, config) {
+            return Ok(false);
+        }
+
+        // After a crash, the group still has a member for each thread, and only the thread with the same number takes
+        // its place. With one thread, the tasks of the others would lie idle until their sessions time out.
+        Ok(self.member_count(own.application_id()).await? <= 1)
+    }
+
+    async fn member_count(&self, group: &str) -> Result<usize> {
+        match self.cluster.client.describe_streams_groups(&[group]).await?.remove(group) {
+            Some(Ok(described)) => Ok(described.members.len()),
+            _ => Ok(0),
+        }
+    }
+
+    /// Returns when `query` is paused, terminated or has failed. `waiter` is the id of the join that waits for it.
+    async fn until_halted(&self, query: &Persistent, application: &str, waiter: &str) {
+        let mut warn_at = Some(self.runtime.clock.now().after(LONG_WAIT));
         loop {
             let is_active = self.log.catalogue().queries.get(&query.id).is_some_and(|now| !now.is_paused);
             let running = self.running.with_now(|running| running.get(application).cloned());
@@ -95,6 +123,14 @@ impl Server {
                 running.is_some_and(|running| running.report.with_now(|report| report.error.is_some()));
             if !is_active || has_failed {
                 return;
+            }
+
+            if warn_at.is_some_and(|time| self.runtime.clock.now() >= time) {
+                tracing::warn!(
+                    "query {waiter} does not start until {} has caught up, or is paused",
+                    query.id
+                );
+                warn_at = None;
             }
             self.runtime.sleep(CHECK_INTERVAL).await;
         }
@@ -104,11 +140,8 @@ impl Server {
     async fn until_unattended(&self, query: &Persistent, group: &str) -> Result<()> {
         let patient_until = self.runtime.clock.now().after(JOIN_PATIENCE);
         while self.log.is_news_from_another_server(query.sequence) {
-            if self.runtime.clock.now() >= patient_until {
-                let described = self.cluster.client.describe_streams_groups(&[group]).await?.remove(group);
-                if !matches!(described, Some(Ok(group)) if !group.members.is_empty()) {
-                    break;
-                }
+            if self.runtime.clock.now() >= patient_until && self.member_count(group).await? == 0 {
+                break;
             }
             self.runtime.sleep(CHECK_INTERVAL).await;
         }

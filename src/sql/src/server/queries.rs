@@ -10,7 +10,6 @@ use milena_streams::{Streams, Topology, until_caught_up};
 use milena_types::ErrorCode;
 
 use super::Server;
-use super::join_start::needs_single_thread;
 use crate::catalogue::Persistent;
 use crate::error::{Error, Result, refuse};
 use crate::plan::{Problems, Surroundings};
@@ -168,7 +167,7 @@ impl Server {
             turn = self.until_turn(query, &topology, &settings) => turn?,
         }
 
-        if settings.threads > 1 && needs_single_thread(query, &topology, &settings) {
+        if self.starts_with_one_thread(query, &topology, &settings).await? {
             let mut single = query.clone();
             single.command.properties.insert("num.stream.threads".to_owned(), "1".to_owned());
             let mut caught_up = None;
