@@ -122,6 +122,8 @@ pub fn is_also_read(key: &str, config: &Config) -> bool {
     }
     key.starts_with("column.mask.with.")
         || key.starts_with("column.truncate.to.")
+        || key.starts_with("column.mask.hash.")
+        || RENAMED.iter().any(|(old, _)| *old == key)
         || UNSUPPORTED.iter().any(|(name, _)| *name == key)
 }
 
