@@ -9,7 +9,8 @@ const PROGRAMS: [(&str, &str); 2] = [("kcat", "kcat"), ("openssl", "openssl")];
 /// Runs all tests of the workspace. The error names missing programs or says that a test failed.
 pub fn run(root: &Path) -> Result<(), String> {
     install()?;
-    let status = Command::new(env!("CARGO")).args(["test", "--workspace"]).current_dir(root).status();
+    let arguments = ["test", "--workspace", "--no-fail-fast"];
+    let status = Command::new(env!("CARGO")).args(arguments).current_dir(root).status();
     match status {
         Ok(status) if status.success() => Ok(()),
         Ok(status) => Err(format!("cargo test --workspace: {status}")),
