@@ -14,6 +14,12 @@ const PLAIN_LOCKS: &[&str] = &[
     "src/probe/src/lib.rs",
     // the result of a pure function
     "src/schema/src/json/mod.rs",
+    "src/text/src/pattern/automaton.rs",
+    "src/text/src/pattern/backtracker.rs",
+    // the first failure, which is only reported
+    "src/connect/src/topic_pattern.rs",
+    // a flag that cancels a computation
+    "src/sql-core/src/eval/work.rs",
     // a flag that is written under the lock of the snapshot
     "src/broker/src/metadata_view.rs",
     // used by one task only
