@@ -518,7 +518,7 @@ fn every_version_of_describe_and_incremental_alter_configs() {
             let reply = client.call_at(version, &request).await.expect("it is answered");
             let answers: Vec<(i16, usize)> =
                 reply.results.iter().map(|one| (one.error_code, one.configs.len())).collect();
-            let expected = [(0, 1), (0, 37), (3, 0), (0, 382), (0, 1), (42, 0), (42, 0)];
+            let expected = [(0, 1), (0, 37), (3, 0), (0, 384), (0, 1), (42, 0), (42, 0)];
             assert_eq!(answers, expected, "version {version}");
             let retention = &reply.results[0].configs[0];
             assert_eq!(retention.value.as_deref(), Some(last.as_str()), "version {version}");
