@@ -3,7 +3,7 @@
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
 
-#[path = "../src/batch/tests/shapes/mod.rs"]
+#[path = "../src/protocol/batch/tests/shapes/mod.rs"]
 mod shapes;
 mod support;
 
@@ -46,7 +46,7 @@ fn consume(address: &str, topic: &str) -> Vec<String> {
 fn a_book_can_be_written_and_read_with_every_codec() {
     let data = Scratch::new("codecs");
     let server = Server::start(data.path(), ANY_PORT, &[]);
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/data/opticks.txt");
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/data/opticks.txt");
     let file = file.to_str().expect("the path is UTF-8");
     let sent = lines_sent();
     assert!(sent.len() > 8000, "the book has its lines");
@@ -69,7 +69,7 @@ fn a_book_can_be_written_and_read_with_every_codec() {
 fn kcat_reads_batches_that_the_broker_has_recompressed() {
     let data = Scratch::new("stored-codecs");
     let server = Server::start(data.path(), ANY_PORT, &[]);
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/data/opticks.txt");
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/data/opticks.txt");
     let file = file.to_str().expect("the path is UTF-8");
     let sent = lines_sent();
     for (codec, level) in [

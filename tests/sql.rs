@@ -1,5 +1,5 @@
 //! SQL with the real binary: a query on a plain topic, and a persistent query that continues after a restart.
-//! The language is tested in `src/sql/cases`; `tests/sql/` has the longer proofs.
+//! The language is tested in `src/sql/sql/cases`; `tests/sql/` has the longer proofs.
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
 

@@ -15,7 +15,7 @@ use support::{ANY_PORT, Scratch, Server, foreign, milena};
 
 /// The folders that have the given archive.
 fn releases(archive: &str) -> Vec<PathBuf> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/data/stored");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/data/stored");
     let entries = fs::read_dir(&folder).expect("the folder can be listed");
     let mut releases: Vec<PathBuf> =
         entries.map(|entry| entry.expect("an entry can be read").path()).collect();

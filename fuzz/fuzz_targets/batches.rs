@@ -16,7 +16,7 @@ const MIB: usize = 1 << 20;
 /// The largest decompressed size of a batch.
 const LIMIT: usize = MIB;
 /// The most memory in use: 4 MiB for the largest lz4 block, and three times the limit, as in
-/// `src/batch/tests/bounds.rs`.
+/// `src/protocol/batch/tests/bounds.rs`.
 const HELD: usize = 4 * MIB + 3 * LIMIT;
 
 fn within_bounds<T>(work: impl FnOnce() -> T) -> T {

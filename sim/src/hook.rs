@@ -147,11 +147,11 @@ mod tests {
     #[test]
     fn sites_and_marks_that_are_named_here_exist() {
         for (name, source) in [
-            (HEARTBEAT_LEFT_OUT, include_str!("../../src/broker/src/lifecycle.rs")),
-            (DELAYING[0], include_str!("../../src/broker/src/handler/produce.rs")),
-            (DELAYING[1], include_str!("../../src/broker/src/replication/fetcher.rs")),
-            (VOTERS_CHANGE, include_str!("../../src/quorum/src/change.rs")),
-            (TRUNCATION, include_str!("../../src/quorum/src/fetch/take.rs")),
+            (HEARTBEAT_LEFT_OUT, include_str!("../../src/server/broker/src/lifecycle.rs")),
+            (DELAYING[0], include_str!("../../src/server/broker/src/handler/produce.rs")),
+            (DELAYING[1], include_str!("../../src/server/broker/src/replication/fetcher.rs")),
+            (VOTERS_CHANGE, include_str!("../../src/rules/quorum/src/change.rs")),
+            (TRUNCATION, include_str!("../../src/rules/quorum/src/fetch/take.rs")),
         ] {
             assert!(source.contains(&format!("!(\"{name}\")")), "{name}");
         }

@@ -1,4 +1,4 @@
-// Encodes and decodes all messages with Apache Kafka's own classes, and writes the results for src/wire/tests/golden.rs:
+// Encodes and decodes all messages with Apache Kafka's own classes, and writes the results for src/protocol/wire/tests/golden.rs:
 //
 //     java -cp "$JARS/*" Golden.java $JARS/kafka-*-4.4.0.jar > messages.txt
 //

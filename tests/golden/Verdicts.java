@@ -1,4 +1,4 @@
-// Checks configuration values with Apache Kafka's own classes, and writes the results for src/config/tests/verdicts.rs:
+// Checks configuration values with Apache Kafka's own classes, and writes the results for src/protocol/config/tests/verdicts.rs:
 //
 //     java -cp "$JARS/*" Verdicts.java > verdicts.txt
 //

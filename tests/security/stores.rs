@@ -5,7 +5,7 @@ use std::fs;
 use crate::support::{Scratch, Starting, free_port, milena};
 use crate::{make_certificates, run};
 
-const KEYTOOL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/data/keytool");
+const KEYTOOL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/data/keytool");
 
 /// The settings for both stores, each key after `prefix`.
 fn stores(prefix: &str) -> String {

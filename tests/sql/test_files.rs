@@ -1,4 +1,4 @@
-//! `milena sql --test` with the files of a project. What its sandbox computes is tested in `src/sql/cases`.
+//! `milena sql --test` with the files of a project. What its sandbox computes is tested in `src/sql/sql/cases`.
 
 use std::fs;
 

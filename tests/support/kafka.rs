@@ -99,7 +99,7 @@ fn peer(arguments: &[&str], more: &[&str]) -> String {
 /// One of the scripts in `tests/peer-kafka`.
 pub fn script(name: &str) -> Command {
     let mut command =
-        Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/peer-kafka").join(name));
+        Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/peer-kafka").join(name));
     command.stdin(Stdio::null());
     command
 }

@@ -233,7 +233,7 @@ fn passed_on(stderr: impl Read + Send + 'static) -> thread::JoinHandle<String> {
 
 /// The text that tests send. It has many lines, some of them empty or not ASCII.
 pub fn book() -> String {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/data/opticks.txt");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/data/opticks.txt");
     fs::read_to_string(path).expect("the book is shipped in tests/data")
 }
 

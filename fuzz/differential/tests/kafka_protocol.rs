@@ -4,7 +4,7 @@
 //!
 //! `MILENA_DIFFERENTIAL_ROUNDS` sets the number of inputs for each version of each message.
 
-#[path = "../../../src/wire/tests/schema_bytes/mod.rs"]
+#[path = "../../../src/protocol/wire/tests/schema_bytes/mod.rs"]
 mod schema_bytes;
 
 mod reserve;
@@ -234,7 +234,7 @@ fn every_disagreement_with_kafka_protocol_is_explained() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let rounds = std::env::var("MILENA_DIFFERENTIAL_ROUNDS").ok().and_then(|text| text.parse().ok());
     let mut compare = Compare {
-        definitions: schema_bytes::definitions_in(&root.join("../../src/wire/schema")),
+        definitions: schema_bytes::definitions_in(&root.join("../../src/protocol/wire/schema")),
         table: Table::read(&root.join("tests/disagreements.toml")),
         rounds: rounds.unwrap_or(ROUNDS),
         only: std::env::var("MILENA_DIFFERENTIAL_ONLY").ok(),

@@ -88,7 +88,7 @@ mod tests {
             ),
             ("said [Some(1), None] at -1", "said [] at 22"),
             ("topic t0 is Zq8vXw1kRZyd0abcdefghQ now", "topic t3 is AAbv12kRZyd0xxxdefghQ8 now"),
-            ("a <= b (src/log/src/read.rs:37)", "a <= b (src/log/src/read.rs:41)"),
+            ("a <= b (src/storage/log/src/read.rs:37)", "a <= b (src/storage/log/src/read.rs:41)"),
         ] {
             assert_eq!(normal(one), normal(other));
             assert_eq!(fingerprint("x", one), fingerprint("x", other));

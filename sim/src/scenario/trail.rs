@@ -6,22 +6,22 @@ use crate::view::{Layer, View};
 
 /// The source file for each kind of moment.
 const FILES: &[(&str, &str)] = &[
-    ("send", "src/client/src/producer/mod.rs"),
-    ("request", "src/client/src/producer/sender.rs"),
-    ("request-in", "src/rpc/src/frame.rs"),
-    ("write", "src/log/src/append.rs"),
-    ("written", "src/log/src/append.rs"),
-    ("appended", "src/broker/src/partition/mod.rs"),
-    ("sync", "src/log/src/commit.rs"),
-    ("synced", "src/log/src/commit.rs"),
-    ("sync-names", "src/log/src/commit.rs"),
-    ("sync-names-ok", "src/log/src/commit.rs"),
-    ("durable", "src/broker/src/partition/flush.rs"),
-    ("watermark", "src/replica/src/watermark.rs"),
-    ("review", "src/broker/src/fetch/purgatory.rs"),
-    ("reply", "src/broker/src/handler/produce.rs"),
-    ("reply-in", "src/client/src/producer/core.rs"),
-    ("acknowledged", "src/client/src/producer/mod.rs"),
+    ("send", "src/client/client/src/producer/mod.rs"),
+    ("request", "src/client/client/src/producer/sender.rs"),
+    ("request-in", "src/net/rpc/src/frame.rs"),
+    ("write", "src/storage/log/src/append.rs"),
+    ("written", "src/storage/log/src/append.rs"),
+    ("appended", "src/server/broker/src/partition/mod.rs"),
+    ("sync", "src/storage/log/src/commit.rs"),
+    ("synced", "src/storage/log/src/commit.rs"),
+    ("sync-names", "src/storage/log/src/commit.rs"),
+    ("sync-names-ok", "src/storage/log/src/commit.rs"),
+    ("durable", "src/server/broker/src/partition/flush.rs"),
+    ("watermark", "src/rules/replica/src/watermark.rs"),
+    ("review", "src/server/broker/src/fetch/purgatory.rs"),
+    ("reply", "src/server/broker/src/handler/produce.rs"),
+    ("reply-in", "src/client/client/src/producer/core.rs"),
+    ("acknowledged", "src/client/client/src/producer/mod.rs"),
 ];
 
 pub(super) fn trail(cluster: &ScenarioCluster, record: &str) -> Output {

@@ -1,5 +1,5 @@
 // Runs one topology for each operator, window and join through Kafka Streams' TopologyTestDriver, with seeded random
-// inputs, and records everything that it writes. src/streams-core/tests/suite/golden has the same topologies, and
+// inputs, and records everything that it writes. src/streams/streams-core/tests/suite/golden has the same topologies, and
 // replays the file.
 //
 //   java Golden.java FILE.gz FIRST_SEED SEEDS RECORDS

@@ -1,5 +1,5 @@
 //! A client that produces invalid batches with one or two errors each. Kafka's replies were determined with its own
-//! classes (`src/batch/tests/verdicts.rs`). Nothing of these batches may get into a log.
+//! classes (`src/protocol/batch/tests/verdicts.rs`). Nothing of these batches may get into a log.
 
 use std::time::Duration;
 

@@ -1,0 +1,270 @@
+//! The APIs that this broker serves, and their handlers. ApiVersions returns exactly those in `SERVED`.
+
+use std::net::IpAddr;
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_rpc::{Call, Reply, ReplyFuture, Request, Service};
+use milena_runtime::BoxFuture;
+use milena_security::acl::Access;
+use milena_wire::ApiKey;
+
+use crate::broker::Broker;
+use crate::handler;
+
+/// The APIs served to clients.
+pub const SERVED: &[ApiKey] = &[
+    ApiKey::Produce,
+    ApiKey::Fetch,
+    ApiKey::ListOffsets,
+    ApiKey::OffsetForLeaderEpoch,
+    ApiKey::Metadata,
+    ApiKey::ApiVersions,
+    ApiKey::CreateTopics,
+    ApiKey::DeleteTopics,
+    ApiKey::DeleteRecords,
+    ApiKey::CreatePartitions,
+    ApiKey::ElectLeaders,
+    ApiKey::UnregisterBroker,
+    ApiKey::UnregisterController,
+    ApiKey::UpdateFeatures,
+    ApiKey::AlterPartitionReassignments,
+    ApiKey::ListPartitionReassignments,
+    ApiKey::InitProducerId,
+    ApiKey::AddPartitionsToTxn,
+    ApiKey::AddOffsetsToTxn,
+    ApiKey::TxnOffsetCommit,
+    ApiKey::EndTxn,
+    ApiKey::WriteTxnMarkers,
+    ApiKey::DescribeTransactions,
+    ApiKey::ListTransactions,
+    ApiKey::DescribeCluster,
+    ApiKey::DescribeTopicPartitions,
+    ApiKey::DescribeQuorum,
+    ApiKey::AddRaftVoter,
+    ApiKey::RemoveRaftVoter,
+    ApiKey::DescribeLogDirs,
+    ApiKey::AlterReplicaLogDirs,
+    ApiKey::DescribeConfigs,
+    ApiKey::IncrementalAlterConfigs,
+    ApiKey::AlterConfigs,
+    ApiKey::FindCoordinator,
+    ApiKey::JoinGroup,
+    ApiKey::SyncGroup,
+    ApiKey::Heartbeat,
+    ApiKey::LeaveGroup,
+    ApiKey::ConsumerGroupHeartbeat,
+    ApiKey::ConsumerGroupDescribe,
+    ApiKey::OffsetCommit,
+    ApiKey::OffsetFetch,
+    ApiKey::OffsetDelete,
+    ApiKey::ListGroups,
+    ApiKey::DescribeGroups,
+    ApiKey::StreamsGroupHeartbeat,
+    ApiKey::StreamsGroupDescribe,
+    ApiKey::DeleteGroups,
+    ApiKey::ListConfigResources,
+    ApiKey::DescribeClientQuotas,
+    ApiKey::AlterClientQuotas,
+    ApiKey::DescribeUserScramCredentials,
+    ApiKey::AlterUserScramCredentials,
+    ApiKey::DescribeProducers,
+    ApiKey::DescribeAcls,
+    ApiKey::CreateAcls,
+    ApiKey::DeleteAcls,
+    ApiKey::SaslHandshake,
+    ApiKey::SaslAuthenticate,
+    ApiKey::CreateDelegationToken,
+    ApiKey::RenewDelegationToken,
+    ApiKey::ExpireDelegationToken,
+    ApiKey::DescribeDelegationToken,
+];
+
+/// Answers the requests that `rpc` receives.
+pub struct BrokerService(pub Arc<Broker>);
+
+impl Service for BrokerService {
+    fn supports(&self, key: ApiKey) -> Option<RangeInclusive<i16>> {
+        SERVED.contains(&key).then(|| key.versions())
+    }
+
+    fn admits(&self, peer: IpAddr) -> Result<(), Duration> {
+        self.0.quotas.admits(peer)
+    }
+
+    fn call<'a>(&'a self, request: Request) -> BoxFuture<'a, Call> {
+        match self.0.quotas.account(&request) {
+            None => Box::pin(self.answer(request)),
+            Some(account) => Box::pin(account.serve(request, |request| self.answer(request))),
+        }
+    }
+}
+
+/// Each handler gets the request's [`Access`] and checks it, unless its API is open to every client or is authorized by
+/// the controller.
+impl BrokerService {
+    /// Produce requests are pipelined. After any other request, the next one of the same connection waits for the
+    /// answer, and sees its effects.
+    async fn answer(&self, request: Request) -> Call {
+        let broker = &self.0;
+        let access = &broker.access(&request);
+        match request.key {
+            ApiKey::Produce => Call::pipelined(handler::produce::handle(broker, access, request).await),
+            ApiKey::Fetch => handler::fetch::handle(broker, access, request).await,
+            // open to every client
+            ApiKey::ApiVersions => handler::api_versions::handle(broker, SERVED, request).await.into(),
+            ApiKey::SaslHandshake | ApiKey::SaslAuthenticate => handler::sasl::handle(request).await.into(),
+            _ => self.answer_other(access, request).await.into(),
+        }
+    }
+
+    /// Answers requests about topics, transactions and the cluster.
+    async fn answer_other(&self, access: &Access, request: Request) -> ReplyFuture {
+        let broker = &self.0;
+        match request.key {
+            ApiKey::ListOffsets => handler::list_offsets::handle(broker, access, request).await,
+            ApiKey::OffsetForLeaderEpoch => {
+                handler::offset_for_leader_epoch::handle(broker, access, request).await
+            }
+            ApiKey::Metadata => handler::metadata::handle(broker, access, request).await,
+            ApiKey::DeleteRecords => handler::delete_records::handle(broker, access, request).await,
+            ApiKey::InitProducerId => handler::init_producer_id::handle(broker, access, request).await,
+            ApiKey::AddPartitionsToTxn => {
+                handler::add_partitions_to_txn::handle(broker, access, request).await
+            }
+            ApiKey::AddOffsetsToTxn => handler::add_offsets_to_txn::handle(broker, access, request).await,
+            ApiKey::TxnOffsetCommit => handler::txn_offset_commit::handle(broker, access, request).await,
+            ApiKey::EndTxn => handler::end_txn::handle(broker, access, request).await,
+            ApiKey::WriteTxnMarkers => handler::write_txn_markers::handle(broker, access, request).await,
+            ApiKey::DescribeTransactions => {
+                handler::describe_transactions::handle(broker, access, request).await
+            }
+            ApiKey::ListTransactions => handler::list_transactions::handle(broker, access, request).await,
+            ApiKey::DescribeCluster => handler::describe_cluster::handle(broker, access, request).await,
+            ApiKey::DescribeTopicPartitions => {
+                handler::describe_topic_partitions::handle(broker, access, request).await
+            }
+            ApiKey::AlterReplicaLogDirs => {
+                handler::alter_replica_log_dirs::handle(broker, access, request).await
+            }
+            ApiKey::DescribeLogDirs => handler::describe_log_dirs::handle(broker, access, request).await,
+            ApiKey::DescribeConfigs => handler::describe_configs::handle(broker, access, request).await,
+            ApiKey::FindCoordinator => handler::find_coordinator::handle(broker, access, request).await,
+            ApiKey::DescribeProducers => handler::describe_producers::handle(broker, access, request).await,
+            ApiKey::ListConfigResources
+            | ApiKey::DescribeAcls
+            | ApiKey::DescribeClientQuotas
+            | ApiKey::DescribeUserScramCredentials => {
+                handler::describe_metadata::handle(broker, access, request).await
+            }
+            ApiKey::CreateDelegationToken
+            | ApiKey::RenewDelegationToken
+            | ApiKey::ExpireDelegationToken
+            | ApiKey::DescribeDelegationToken => {
+                handler::delegation_tokens::handle(broker, access, request).await
+            }
+            _ => self.answer_member(access, request).await,
+        }
+    }
+
+    /// Answers requests of groups and their members.
+    async fn answer_member(&self, access: &Access, request: Request) -> ReplyFuture {
+        let broker = &self.0;
+        match request.key {
+            ApiKey::JoinGroup => handler::join_group::handle(broker, access, request).await,
+            ApiKey::SyncGroup => handler::sync_group::handle(broker, access, request).await,
+            ApiKey::Heartbeat => handler::heartbeat::handle(broker, access, request).await,
+            ApiKey::LeaveGroup => handler::leave_group::handle(broker, access, request).await,
+            ApiKey::ConsumerGroupHeartbeat => {
+                handler::consumer_group_heartbeat::handle(broker, access, request).await
+            }
+            ApiKey::ConsumerGroupDescribe => {
+                handler::consumer_group_describe::handle(broker, access, request).await
+            }
+            ApiKey::OffsetCommit => handler::offset_commit::handle(broker, access, request).await,
+            ApiKey::OffsetFetch => handler::offset_fetch::handle(broker, access, request).await,
+            ApiKey::OffsetDelete => handler::offset_delete::handle(broker, access, request).await,
+            ApiKey::ListGroups => handler::list_groups::handle(broker, access, request).await,
+            ApiKey::StreamsGroupHeartbeat => {
+                handler::streams_group_heartbeat::handle(broker, access, request).await
+            }
+            ApiKey::StreamsGroupDescribe => {
+                handler::streams_group_describe::handle(broker, access, request).await
+            }
+            ApiKey::DescribeGroups => handler::describe_groups::handle(broker, access, request).await,
+            ApiKey::DeleteGroups => handler::delete_groups::handle(broker, access, request).await,
+            _ => self.forward(request).await,
+        }
+    }
+
+    /// Forwards requests with the client's identity to the controller, which authorizes them.
+    async fn forward(&self, request: Request) -> ReplyFuture {
+        let broker = &self.0;
+        match request.key {
+            ApiKey::CreateTopics => handler::create_topics::handle(broker, request).await,
+            ApiKey::DeleteTopics => handler::delete_topics::handle(broker, request).await,
+            ApiKey::CreatePartitions => handler::create_partitions::handle(broker, request).await,
+            ApiKey::ElectLeaders => handler::elect_leaders::handle(broker, request).await,
+            ApiKey::UpdateFeatures => handler::update_features::handle(broker, request).await,
+            ApiKey::AlterConfigs => handler::alter_configs::handle(broker, request).await,
+            ApiKey::IncrementalAlterConfigs => {
+                handler::alter_configs::handle_incremental(broker, request).await
+            }
+            ApiKey::UnregisterBroker | ApiKey::UnregisterController => {
+                handler::unregister::handle(broker, request).await
+            }
+            ApiKey::AlterPartitionReassignments | ApiKey::ListPartitionReassignments => {
+                handler::reassignments::handle(broker, request).await
+            }
+            ApiKey::DescribeQuorum | ApiKey::AddRaftVoter | ApiKey::RemoveRaftVoter => {
+                handler::pass_on::handle(broker, request).await
+            }
+            ApiKey::CreateAcls
+            | ApiKey::DeleteAcls
+            | ApiKey::AlterClientQuotas
+            | ApiKey::AlterUserScramCredentials => handler::alter_security::handle(broker, request).await,
+            other => {
+                let reason = format!("{} is not served here", other.name());
+                Reply::Close { reason }.ready()
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use milena_wire::ApiListener;
+
+    use super::*;
+
+    #[test]
+    fn served_apis_are_listed_once_and_belong_to_brokers() {
+        let once: BTreeSet<i16> = SERVED.iter().map(|key| key.code()).collect();
+        assert_eq!(once.len(), SERVED.len());
+        for key in SERVED {
+            assert!(key.is_served_by(ApiListener::Broker), "{key} is no API of a broker");
+        }
+    }
+
+    /// A new API needs a decision about its permissions: a row for operators, and a comparison with Kafka.
+    #[test]
+    fn every_served_api_has_documented_and_compared_permissions() {
+        let words = |text: &'static str| text.split(|letter: char| !letter.is_ascii_alphanumeric());
+        let rows = include_str!("../../../../docs/acls.md").lines().filter_map(|line| line.strip_prefix("| "));
+        let documented: BTreeSet<&str> =
+            rows.filter_map(|row| row.split('|').next()).flat_map(words).collect();
+        let compared: BTreeSet<&str> =
+            words(include_str!("../../../../tests/security/matrix_cases.py")).collect();
+        for key in SERVED {
+            assert!(documented.contains(key.name()), "docs/acls.md has no row for {}", key.name());
+            assert!(
+                compared.contains(key.name()),
+                "tests/security/matrix_cases.py has no case for {}",
+                key.name()
+            );
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! The project's own tools: `cargo xtask TOOL`. No released binary depends on this crate.
+
+mod check;
+mod codegen;
+mod criterion;
+mod docs;
+mod module_loops;
+mod qualify;
+mod test;
+mod tidy;
+
+use std::path::Path;
+use std::process::ExitCode;
+
+const USAGE: &str = "\
+usage: cargo xtask <tool>
+
+  test                 installs the programs that the tests need, and runs all tests
+  check [--no-tests]   the checks that every change must pass: format, tidy, codegen, clippy, tests, seeds
+  tidy                 checks dependencies between crates, sizes of files and functions, and paths in docs
+  codegen [--check]    generates src/protocol/wire/src/generated and docs/protocol.md from src/protocol/wire/schema, or compares them
+  qualify [SECTION…]   longer tests and benchmarks; --help lists them, results are in target/qualify";
+
+fn main() -> ExitCode {
+    let manifest = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let root = manifest.ancestors().nth(3).expect("this crate is three directories below the root");
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
+    match words.as_slice() {
+        ["test"] => done(test::run(root)),
+        ["check"] => check::run(root, true),
+        ["check", "--no-tests"] => check::run(root, false),
+        ["tidy"] => done(check::tidy_step(root)),
+        ["codegen"] => done(codegen::run(root, false)),
+        ["codegen", "--check"] => done(codegen::run(root, true)),
+        ["qualify", ..] => qualify::run(root, &arguments[1..]),
+        _ => {
+            eprintln!("{USAGE}");
+            ExitCode::from(2)
+        }
+    }
+}
+
+fn done(result: Result<(), String>) -> ExitCode {
+    match result {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            eprintln!("{error}");
+            ExitCode::FAILURE
+        }
+    }
+}

@@ -1,0 +1,231 @@
+//! Import loops between the modules of `src/server/broker`, and modules that use all of `Broker`. Reads the paths behind `crate::` and `super::` as text.
+//!
+//! Folders count as modules, and so do the files in a folder. A file may use its folder's `mod.rs`, and the other way round.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fs;
+use std::path::Path;
+
+/// The sources that are checked.
+const SOURCES: &str = "src/server/broker/src";
+/// The module of `Broker`, and the modules that may use it.
+const BROKER: &str = "broker";
+const BROKER_USERS: [&str; 2] = ["service", "handler"];
+
+/// A module as the names on the way to it.
+type Module = Vec<String>;
+/// The modules that each module of one folder uses.
+type Uses = BTreeMap<String, BTreeSet<String>>;
+
+/// Every loop and every forbidden use of `Broker`, one sentence each.
+pub fn problems(root: &Path) -> Vec<String> {
+    let mut files = BTreeMap::new();
+    read(&root.join(SOURCES), &mut Module::new(), &mut files);
+    check(&files)
+}
+
+fn read(folder: &Path, module: &mut Module, files: &mut BTreeMap<Module, String>) {
+    for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+        let path = entry.path();
+        let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
+        if path.is_dir() {
+            module.push(name);
+            read(&path, module, files);
+            module.pop();
+        } else if path.extension().is_some_and(|extension| extension == "rs") && name != "lib" {
+            let own = if name == "mod" { None } else { Some(name) };
+            let text = fs::read_to_string(&path).unwrap_or_default();
+            files.insert(module.iter().cloned().chain(own).collect(), text);
+        }
+    }
+}
+
+fn check(files: &BTreeMap<Module, String>) -> Vec<String> {
+    let tests: BTreeSet<Module> =
+        files.iter().flat_map(|(module, text)| test_modules(module, text)).collect();
+    let mut folders: BTreeMap<Module, Uses> = BTreeMap::new();
+    let mut found = Vec::new();
+    for (module, text) in files.iter().filter(|(module, _)| !tests.contains(*module)) {
+        for used in used_paths(module, &without_tests(text)) {
+            let common = module.iter().zip(&used).take_while(|(own, other)| own == other).count();
+            let (Some(from), Some(to)) = (module.get(common), used.get(common)) else { continue };
+            let is_module = files.keys().any(|file| file.starts_with(&used[..=common]));
+            if is_module {
+                let uses = folders.entry(module[..common].to_vec()).or_default();
+                uses.entry(from.clone()).or_default().insert(to.clone());
+            }
+        }
+    }
+    let top = folders.get(&Module::new());
+    for (module, _) in top.into_iter().flatten().filter(|(_, uses)| uses.contains(BROKER)) {
+        if !BROKER_USERS.contains(&module.as_str()) {
+            found.push(format!("{SOURCES}: `{module}` uses `Broker`: pass it only the parts that it needs"));
+        }
+    }
+    for (folder, uses) in &folders {
+        let place = [&[SOURCES.to_owned()], folder.as_slice()].concat().join("/");
+        found.extend(loops(uses).iter().map(|names| {
+            let names: Vec<String> = names.iter().map(|name| format!("`{name}`")).collect();
+            format!("{place}: modules import each other in a loop: {}", names.join(" → "))
+        }));
+    }
+    found
+}
+
+/// One loop for each group of modules that can all reach each other.
+fn loops(uses: &Uses) -> Vec<Vec<String>> {
+    let mut done: BTreeSet<&String> = BTreeSet::new();
+    let mut loops = Vec::new();
+    for start in uses.keys() {
+        if done.contains(start) {
+            continue;
+        }
+        if let Some(path) = shortest_path(uses, start, start) {
+            let group = uses.keys().filter(|other| {
+                shortest_path(uses, start, other).is_some() && shortest_path(uses, other, start).is_some()
+            });
+            done.extend(group);
+            loops.push(path);
+        }
+    }
+    loops
+}
+
+/// The shortest path with at least one step.
+fn shortest_path(uses: &Uses, from: &str, to: &str) -> Option<Vec<String>> {
+    let mut queue = VecDeque::from([vec![from.to_owned()]]);
+    let mut seen = BTreeSet::new();
+    while let Some(path) = queue.pop_front() {
+        for next in uses.get(path.last().expect("a path has a start")).into_iter().flatten() {
+            let path = [path.as_slice(), std::slice::from_ref(next)].concat();
+            if next == to {
+                return Some(path);
+            }
+            if seen.insert(next) {
+                queue.push_back(path);
+            }
+        }
+    }
+    None
+}
+
+/// The files that `module` declares for tests only.
+fn test_modules(module: &[String], text: &str) -> Vec<Module> {
+    let lines: Vec<&str> = text.lines().collect();
+    let declared = lines.windows(2).filter(|pair| pair[0] == "#[cfg(test)]").filter_map(|pair| {
+        let name = pair[1].strip_suffix(';')?.rsplit_once("mod ")?.1;
+        Some(module.iter().cloned().chain([name.to_owned()]).collect())
+    });
+    declared.collect()
+}
+
+/// The text up to the unit tests, without comments.
+fn without_tests(text: &str) -> String {
+    let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
+    code.lines().map(|line| line.split("//").next().unwrap_or_default()).collect::<Vec<_>>().join("\n")
+}
+
+/// The paths from the crate's root behind each `crate::` and `super::` in the file of `module`.
+fn used_paths(module: &[String], text: &str) -> Vec<Module> {
+    let mut paths = Vec::new();
+    for (at, _) in text.match_indices("crate::") {
+        // not a path in another crate's macro, as in `$crate::`
+        if !text[..at].ends_with(['$', '_']) {
+            read_path(&text[at + "crate::".len()..], &Module::new(), &mut paths);
+        }
+    }
+    for (at, _) in text.match_indices("super::") {
+        let before = &text[..at];
+        let rest = &text[at + "super::".len()..];
+        let depth = 1 + (before.len() - before.trim_end_matches("super::").len()) / "super::".len();
+        if !rest.starts_with("super::") {
+            read_path(rest, &module[..module.len().saturating_sub(depth)], &mut paths);
+        }
+    }
+    paths
+}
+
+/// Reads a path, or several in braces, and returns the rest of the text.
+fn read_path<'a>(text: &'a str, parent: &[String], paths: &mut Vec<Module>) -> &'a str {
+    let text = text.trim_start();
+    if let Some(mut rest) = text.strip_prefix('{') {
+        loop {
+            rest = rest.trim_start_matches([',', ' ', '\n']);
+            match rest.strip_prefix('}') {
+                Some(end) => return end,
+                None if rest.is_empty() => return rest,
+                // what is left of an entry is a new name behind `as`
+                None => {
+                    rest = read_path(rest, parent, paths).trim_start_matches(|letter| !",}".contains(letter))
+                }
+            }
+        }
+    }
+    let end = text.find(|letter: char| !letter.is_alphanumeric() && letter != '_').unwrap_or(text.len());
+    let path = [parent, &[text[..end].to_owned()]].concat();
+    match text[end..].strip_prefix("::") {
+        Some(rest) => read_path(rest, &path, paths),
+        None => {
+            paths.push(path);
+            &text[end..]
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn found(files: &[(&str, &str)]) -> Vec<String> {
+        let module = |path: &str| path.split('/').map(str::to_owned).collect();
+        check(&files.iter().map(|(path, text)| (module(path), (*text).to_owned())).collect())
+    }
+
+    #[test]
+    fn a_loop_between_files_and_folders_is_named() {
+        let files = [
+            ("a", "use crate::folder::b::B;\n"),
+            ("folder/b", "use crate::{c::C, d::{D, E}};\n"),
+            ("c", ""),
+            ("d", "fn f(a: &crate::a::A) {}\n"),
+        ];
+        let expected = "src/server/broker/src: modules import each other in a loop: `a` → `folder` → `d` → `a`";
+        assert_eq!(found(&files), [expected]);
+        assert_eq!(found(&files[..3]), [""; 0]);
+    }
+
+    #[test]
+    fn a_loop_within_a_folder_is_named() {
+        let files =
+            [("f", "use crate::f::a::A;\n"), ("f/a", "use super::b::B;\n"), ("f/b", "use super::{F, a};\n")];
+        assert_eq!(found(&files), ["src/server/broker/src/f: modules import each other in a loop: `a` → `b` → `a`"]);
+    }
+
+    #[test]
+    fn tests_and_comments_do_not_count() {
+        let files = [
+            ("a", "// crate::b\n#[cfg(test)]\nmod cases;\n#[cfg(test)]\nmod tests {\n    use crate::b;\n}\n"),
+            ("a/cases", "use crate::b::B;\n"),
+            ("b", "use crate::a::A;\n"),
+        ];
+        assert_eq!(found(&files), [""; 0]);
+    }
+
+    #[test]
+    fn only_the_service_and_the_handlers_use_the_broker() {
+        let import = "use crate::broker::Broker;\n";
+        let files = [("broker", ""), ("handler/fetch", import), ("service", import), ("cleaner", import)];
+        assert_eq!(
+            found(&files),
+            ["src/server/broker/src: `cleaner` uses `Broker`: pass it only the parts that it needs"]
+        );
+    }
+
+    #[test]
+    fn nested_paths_are_read() {
+        let module = ["f".to_owned(), "a".to_owned(), "x".to_owned()];
+        let text = "use crate::{b, c::{D, e::F},};\nuse super::super::g::H;\nsuper::i();";
+        let paths: Vec<String> = used_paths(&module, text).iter().map(|path| path.join("/")).collect();
+        assert_eq!(paths, ["b", "c/D", "c/e/F", "f/g/H", "f/a/i"]);
+    }
+}

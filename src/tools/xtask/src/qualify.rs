@@ -1,0 +1,545 @@
+//! `cargo xtask qualify [SECTION…]`: tests and benchmarks that take too long to run for every change. A
+//! section that has passed on this commit is not run again. The output is in `target/qualify`. Each section
+//! is a command that can also be run by hand.
+
+use std::fs;
+use std::path::Path;
+use std::process::{Command, ExitCode, Stdio};
+use std::time::Instant;
+
+use crate::criterion;
+
+struct Section {
+    name: &'static str,
+    shows: &'static str,
+    command: &'static [&'static str],
+}
+
+/// The number of runs of a benchmark, since the machine may be shared.
+const TIMED_RUNS: usize = 3;
+
+impl Section {
+    /// Whether the section is a benchmark.
+    fn times(&self) -> bool {
+        self.command.starts_with(&["cargo", "bench"])
+    }
+}
+
+const SECTIONS: &[Section] = &[
+    Section {
+        name: "kcat",
+        shows: "kcat writes and reads a book with every codec, and while the node is killed, with and without idempotence",
+        command: &["cargo", "test", "--release", "-p", "milena", "--test", "kcat"],
+    },
+    Section {
+        name: "compose",
+        shows: "the environment variables of three public Docker Compose files start nodes and serve clients on both listeners",
+        command: &["tests/compose/run"],
+    },
+    Section {
+        name: "registry",
+        shows: "Confluent's Python client and serialisers work with the registry, beside Milena and beside Apache Kafka",
+        command: &["tests/registry/run"],
+    },
+    Section {
+        name: "registry-seeds",
+        shows: "two registries on failing brokers lose no schema and use no id twice",
+        command: &["cargo", "campaign", "registry", "--seeds", "500"],
+    },
+    Section {
+        name: "registry-size",
+        shows: "start, time to register and memory of a registry with 10,000 schemas",
+        command: &["tests/bench/registry"],
+    },
+    Section {
+        name: "streams-golden",
+        shows: "72 topologies with fresh random inputs write the same records as Kafka Streams' TopologyTestDriver, in the same order",
+        command: &["tests/streams/golden/run"],
+    },
+    Section {
+        name: "streams-examples",
+        shows: "the examples of Streams, queries, standbys, dead letters and resets work against Milena and against Apache Kafka",
+        command: &["tests/with-milena", "tests/streams/examples.py"],
+    },
+    Section {
+        name: "streams-kills",
+        shows: "an exactly-once aggregation of 10 million records is exact while its instances are killed every few seconds",
+        command: &["tests/with-milena", "tests/streams/kills.py"],
+    },
+    Section {
+        name: "streams-seeds",
+        shows: "a Streams application gives the test driver's result in 1,000 simulated clusters with failing instances and brokers",
+        command: &["cargo", "campaign", "streams", "--seeds", "1000"],
+    },
+    Section {
+        name: "streams-cost",
+        shows: "rate, CPU and memory of a stateful count, and the restore of 1 GB, compared with Kafka Streams",
+        command: &["tests/with-milena", "tests/streams/bench.py"],
+    },
+    Section {
+        name: "sql-server",
+        shows: "ksqlDB's statements and REST API work, also with a stock client, and a query continues after its server is killed",
+        command: &["tests/with-milena", "tests/sql/server.py"],
+    },
+    Section {
+        name: "sql-clients",
+        shows: "ksqlDB's command line and Java client, from $KSQL_CLASSPATH, work with the server",
+        command: &["tests/with-milena", "tests/sql/clients.py"],
+    },
+    Section {
+        name: "sql-tutorials",
+        shows: "five public ksqlDB tutorials in the folder $KSQL_TUTORIALS give their published results",
+        command: &["tests/with-milena", "tests/sql/tutorials.py"],
+    },
+    Section {
+        name: "sql-cost",
+        shows: "rate, CPU and memory of aggregating 10 million JSON records, compared with DuckDB",
+        command: &["tests/with-milena", "tests/sql/bench.py"],
+    },
+    Section {
+        name: "postgres",
+        shows: "the Postgres connectors log in, take snapshots, release the log of quiet tables and write all types",
+        command: &["tests/connect/postgres.py"],
+    },
+    Section {
+        name: "postgres-faults",
+        shows: "Postgres to topics to Postgres stays equal for ten minutes while workers and servers are killed",
+        command: &["tests/connect/faults.py"],
+    },
+    Section {
+        name: "postgres-losses",
+        shows: "the Postgres source skips nothing after a restore, a failover or a change of its publication",
+        command: &["tests/connect/postgres_losses.py"],
+    },
+    Section {
+        name: "postgres-configurations",
+        shows: "seven public connector configurations in the folder $DEBEZIUM_EXAMPLES run as they are, apart from addresses",
+        command: &["tests/connect/configurations.py"],
+    },
+    Section {
+        name: "debezium",
+        shows: "the Postgres source gives Debezium's events and continues from its offsets; their speed and memory",
+        command: &["tests/connect/debezium.py"],
+    },
+    Section {
+        name: "connect-golden",
+        shows: "the recorded answers of converters and transforms are those of Kafka's and Debezium's classes",
+        command: &["tests/connect/golden/run"],
+    },
+    Section {
+        name: "verdicts",
+        shows: "configuration values are accepted and refused as by Kafka 4.4's own classes",
+        command: &["tests/golden/verdicts"],
+    },
+    Section {
+        name: "avro",
+        shows: "20,000 generated pairs of Avro schemas get the verdicts and the stored text of Apache Avro for Java",
+        command: &["tests/avro/run"],
+    },
+    Section {
+        name: "serializers",
+        shows: "Confluent's JavaScript and Go serialisers register, evolve and are refused, and read each other's records",
+        command: &["tests/registry/serializers/run.py"],
+    },
+    Section {
+        name: "security-seeds",
+        shows: "failing brokers follow every change of users, ACLs and quotas, and throttle no client for ever",
+        command: &["cargo", "campaign", "security", "--seeds", "500"],
+    },
+    Section {
+        name: "connect-seeds",
+        shows: "three Connect workers on failing brokers lose no record, and an exactly-once source repeats none",
+        command: &["cargo", "campaign", "connect", "--seeds", "300"],
+    },
+    Section {
+        name: "connect-stock",
+        shows: "Connect answers as Apache Kafka's worker does, each continues the other's connectors, and it runs beside Kafka's broker",
+        command: &["tests/connect/stock.py"],
+    },
+    Section {
+        name: "seeds",
+        shows: "1,000 seeds pass, and reach the expected events often enough",
+        command: &["cargo", "campaign", "run", "--seeds", "1000", "--floors"],
+    },
+    Section {
+        name: "sweeps",
+        shows: "in the simulator, each disk fault has the effect in its table, log directories fail alone, only dead brokers are fenced, and replicas stay equal",
+        command: &[
+            "cargo",
+            "test",
+            "--workspace",
+            "--test=disk_faults",
+            "--test=fencing",
+            "--test=log_directories",
+            "--test=replication",
+        ],
+    },
+    Section {
+        name: "double-run",
+        shows: "two runs of a seed are equal, in one process and in two; planted differences are detected",
+        command: &[
+            "cargo",
+            "test",
+            "--release",
+            "-p",
+            "milena-sim",
+            "--test",
+            "double_run",
+            "--test",
+            "double",
+        ],
+    },
+    Section {
+        name: "museum",
+        shows: "each planted bug is found within its budget by the expected oracle",
+        command: &["cargo", "campaign", "museum"],
+    },
+    Section {
+        name: "start",
+        shows: "time to the first acknowledged record and idle memory, compared with Apache Kafka",
+        command: &["tests/bench/start", "--runs", "9"],
+    },
+    Section {
+        name: "failover",
+        shows: "seconds without records after a partition's leader is killed, compared with Apache Kafka",
+        command: &["tests/bench/failover", "--rounds", "10"],
+    },
+    Section {
+        name: "failover-controller",
+        shows: "seconds without an active controller after it is killed, compared with Apache Kafka",
+        command: &["tests/bench/failover", "--rounds", "10", "--controller"],
+    },
+    Section {
+        name: "failover-frozen",
+        shows: "seconds without records after a partition's leader is frozen, compared with Apache Kafka",
+        command: &["tests/bench/failover", "--rounds", "5", "--freeze"],
+    },
+    Section {
+        name: "pauses",
+        shows: "seconds without records while a partition's leader is paused for several times, compared with Apache Kafka",
+        command: &["tests/bench/failover", "--rounds", "3", "--pauses", "1,2,3,4,6,9,12"],
+    },
+    Section {
+        name: "partitions",
+        shows: "10,000 partitions on three nodes: creation, memory, idle processor time, and the failover of a third of them, compared with Apache Kafka",
+        command: &["tests/bench/partitions"],
+    },
+    Section {
+        name: "hundred-brokers",
+        shows: "the load of the active controller with 100 brokers and 200,000 partitions of three replicas, measured with its real code",
+        command: &["tests/bench/hundred-brokers"],
+    },
+    Section {
+        name: "durable-rate",
+        shows: "durable records a second with 1, 100 and 1,000 partitions, compared with Apache Kafka with a sync for every append",
+        command: &["tests/bench/durable-rate", "--java", "300000"],
+    },
+    Section {
+        name: "replication-rate",
+        shows: "records a second on three nodes with three replicas, with processor time and memory, compared with Apache Kafka, both with their defaults",
+        command: &["tests/bench/replication-rate", "--warm", "20", "--rounds", "1"],
+    },
+    Section {
+        name: "groups",
+        shows: "groups of Java's, librdkafka's, kafkajs's, franz-go's and Milena's consumers miss no record while members and coordinators are killed; Kafka's group tools answer as on Apache Kafka",
+        command: &["tests/groups/run"],
+    },
+    Section {
+        name: "security",
+        shows: "all proofs of TLS, SASL, ACLs, quotas and secured services, many beside Apache Kafka",
+        command: &["tests/security/run"],
+    },
+    Section {
+        name: "tls-cost",
+        shows: "the CPU for producing and fetching a GB over TLS, compared with Apache Kafka",
+        command: &["tests/with-milena", "tests/security/bench.py"],
+    },
+    Section {
+        name: "sasl",
+        shows: "Java's client, librdkafka and kafkajs work over TLS, mutual TLS, PLAIN, SCRAM, delegation tokens and OAUTHBEARER, and wrong credentials fail as on Apache Kafka",
+        command: &["tests/with-milena", "tests/security/journeys.py"],
+    },
+    Section {
+        name: "client-example",
+        shows: "the example in the documentation of milena-client writes and reads a record",
+        command: &["tests/with-milena", "tests/client-example"],
+    },
+    Section {
+        name: "consumer-protocol",
+        shows: "with KIP-848, groups of Java's, librdkafka's, Confluent's Rust and Milena's consumers miss no record while members and coordinators are killed",
+        command: &["tests/with-milena", "tests/groups/journeys.py", "--protocol", "consumer", "--nodes", "3"],
+    },
+    Section {
+        name: "rebalance-pause",
+        shows: "seconds for which partitions pause when one of 3 or 300 members joins, leaves or dies, compared with Apache Kafka",
+        command: &["tests/with-milena", "tests/bench/rebalance_pause.py"],
+    },
+    Section {
+        name: "streams-groups",
+        shows: "kafka-streams-groups answers as on Apache Kafka, and Kafka Streams is exactly right in both group protocols under kills",
+        command: &["tests/groups/streams"],
+    },
+    Section {
+        name: "group-cost",
+        shows: "seconds from a member's crash to a stable group, commits a second, and the cost of 5,000 groups, compared with Apache Kafka",
+        command: &["tests/with-milena", "tests/bench/group_cost.py"],
+    },
+    Section {
+        name: "transactions",
+        shows: "Java's, librdkafka's and franz-go's transactions copy each record once, through aborts, timeouts, fencing and killed brokers",
+        command: &["tests/with-milena", "tests/transactions/faults.py"],
+    },
+    Section {
+        name: "transaction-tools",
+        shows: "kafka-transactions and kafka-verifiable-producer answer as on Apache Kafka",
+        command: &["tests/with-milena", "tests/transactions/compare_tools.py"],
+    },
+    Section {
+        name: "transaction-takeover",
+        shows: "groups and open transactions go on while one node, and three, change from Apache Kafka to Milena and back",
+        command: &["tests/with-milena", "tests/transactions/takeover.py"],
+    },
+    Section {
+        name: "exactly-once",
+        shows: "Kafka Streams and a distributed Connect worker write exactly the right output for ten minutes while brokers are killed",
+        command: &["tests/with-milena", "tests/transactions/applications.py"],
+    },
+    Section {
+        name: "transaction-rate",
+        shows: "transactions a second and their latency with 1 and 100 producers, compared with Apache Kafka",
+        command: &["tests/with-milena", "tests/bench/transaction_rate.py"],
+    },
+    Section {
+        name: "full-disk",
+        shows: "a small file system becomes full: the node logs it, keeps serving, and accepts records again when there is space",
+        command: &["tests/full-disk"],
+    },
+    Section {
+        name: "log-speed",
+        shows: "append, group commit, read by offset, index search, recovery and open of one log on real files",
+        command: &["cargo", "bench", "-p", "milena", "--bench", "log"],
+    },
+    Section {
+        name: "golden",
+        shows: "every message of Kafka 4.4 at every version: Java's bytes decode to Java's values, and encode to the same",
+        command: &["cargo", "test", "--release", "-p", "milena-wire", "--test", "golden"],
+    },
+    Section {
+        name: "differential",
+        shows: "every difference from the kafka-protocol crate is explained in a table",
+        command: &[
+            "cargo",
+            "test",
+            "--release",
+            "--manifest-path",
+            "fuzz/Cargo.toml",
+            "-p",
+            "milena-differential",
+            "--",
+            "--nocapture",
+        ],
+    },
+    Section {
+        name: "mutations",
+        shows: "no mutated input makes a decoder panic or allocate beyond its budget, for every message and for batches",
+        command: &[
+            "cargo",
+            "test",
+            "--release",
+            "-p",
+            "milena-wire",
+            "-p",
+            "milena-batch",
+            "--test",
+            "every_message",
+            "--test",
+            "budget",
+            "--test",
+            "bounds",
+            "--test",
+            "bomb",
+            "--test",
+            "legacy",
+            "--",
+            "--nocapture",
+        ],
+    },
+    Section {
+        name: "fuzz",
+        shows: "coverage-guided: nothing panics or allocates beyond its budget; three minutes a target",
+        command: &["fuzz/run", "180"],
+    },
+    Section {
+        name: "java-batches",
+        shows: "batches are exchanged with Kafka's own classes: every codec, recompressed, control records, magic 0 and 1",
+        command: &["src/protocol/batch/tests/golden/java-both-ways"],
+    },
+    Section {
+        name: "batch-speed",
+        shows: "CRC-32C compared with a copy of the same bytes, validation with every codec",
+        command: &["cargo", "bench", "-p", "milena-batch", "--bench", "batches"],
+    },
+    Section {
+        name: "kafka-directories",
+        shows: "Apache Kafka 4.3.1 and Milena open each other's partition directories; kafka-dump-log reads every file of Milena",
+        command: &[
+            "cargo",
+            "test",
+            "--release",
+            "-p",
+            "milena",
+            "--test",
+            "kafka_directories",
+            "--",
+            "--test-threads=1",
+        ],
+    },
+    Section {
+        name: "kafka-quorum",
+        shows: "a quorum of two Apache Kafka 4.3.1 voters and one Milena voter survives the loss of each kind of active controller",
+        command: &["cargo", "test", "--release", "-p", "milena", "--test", "kafka_quorum"],
+    },
+    Section {
+        name: "siege",
+        shows: "three nodes under load from Java's clients and librdkafka's are killed, frozen and cut off in 45 rounds: no record is missing, duplicated or out of order, and all replicas are equal",
+        command: &["cargo", "test", "--release", "-p", "milena", "--test", "siege"],
+    },
+    Section {
+        name: "kafka-replication",
+        shows: "a broker of Apache Kafka 4.3.1 and a Milena broker replicate a partition, with Kafka's controller and with Milena's",
+        command: &[
+            "cargo",
+            "test",
+            "--release",
+            "-p",
+            "milena",
+            "--test",
+            "kafka_replication",
+            "--",
+            "--test-threads=1",
+        ],
+    },
+    Section {
+        name: "kafka-takeover",
+        shows: "a node that kafka-storage formatted is run by Milena, by Apache Kafka 4.3.1 and by Milena again, and keeps its data; kafka-metadata-shell reads its metadata log",
+        command: &["cargo", "test", "--release", "-p", "milena", "--test", "kafka_takeover"],
+    },
+    Section {
+        name: "security-takeover",
+        shows: "Milena and Apache Kafka serve each other's ACLs, SCRAM users, tokens and quotas, and forward to each other's controller; 100,000 ACLs change and load",
+        command: &["tests/with-milena", "tests/security/takeover.py"],
+    },
+    Section {
+        name: "security-services",
+        shows: "the registry, Connect and SQL over https do only what their users' ACLs allow, under `milena serve` and beside Milena and Apache Kafka",
+        command: &["tests/with-milena", "tests/security/services.py"],
+    },
+    Section {
+        name: "kafka-tools",
+        shows: "the tools of Apache Kafka 4.3.1 move partitions, elect leaders, and show log directories and the quorum",
+        command: &["cargo", "test", "--release", "-p", "milena", "--test", "kafka_tools"],
+    },
+    Section {
+        name: "codec-speed",
+        shows: "decode Produce (10 x 16 KiB), encode a Fetch response header, encode Metadata 100 x 10",
+        command: &["cargo", "bench", "-p", "milena-wire", "--bench", "messages"],
+    },
+];
+
+/// Runs the sections `wanted`, or all. With `--help`, lists them.
+pub fn run(root: &Path, wanted: &[String]) -> ExitCode {
+    if wanted.iter().any(|word| word == "--help") {
+        println!("usage: cargo xtask qualify [SECTION…]; results in target/qualify\n");
+        for section in SECTIONS {
+            println!("  {:18} {}", section.name, section.shows);
+        }
+        return ExitCode::SUCCESS;
+    }
+    for name in wanted {
+        if !SECTIONS.iter().any(|section| section.name == name) {
+            let known: Vec<&str> = SECTIONS.iter().map(|section| section.name).collect();
+            eprintln!("unknown section `{name}`; the sections are: {}", known.join(", "));
+            return ExitCode::from(2);
+        }
+    }
+    let commit = output(root, &["git", "rev-parse", "--short=12", "HEAD"]);
+    let dirty = !output(root, &["git", "status", "--porcelain"]).is_empty();
+    println!("{}", machine(root));
+    let mut failed = false;
+    for section in
+        SECTIONS.iter().filter(|section| wanted.is_empty() || wanted.iter().any(|name| name == section.name))
+    {
+        let done = root.join("target/qualify").join(&commit).join(section.name);
+        if !dirty && done.exists() {
+            println!("== {}: has already passed on {commit}", section.name);
+            continue;
+        }
+        failed |= !qualify(root, section, dirty, &done);
+    }
+    if failed { ExitCode::FAILURE } else { ExitCode::SUCCESS }
+}
+
+fn qualify(root: &Path, section: &Section, dirty: bool, done: &Path) -> bool {
+    println!("== {}: {}", section.name, section.shows);
+    let began = Instant::now();
+    let (passed, printed) = if section.times() { time(root, section) } else { once(root, section) };
+    let seconds = began.elapsed().as_secs();
+    println!("== {}: {} in {seconds} s", section.name, if passed { "passed" } else { "FAILED" });
+    if let Some(folder) = done.parent().filter(|_| passed && !dirty) {
+        let written = fs::create_dir_all(folder).and_then(|()| fs::write(done, &printed));
+        if let Err(error) = written {
+            eprintln!("{}: {error}", done.display());
+        }
+    }
+    passed
+}
+
+/// Runs the command of a section once, and prints its output.
+fn once(root: &Path, section: &Section) -> (bool, String) {
+    let result = Command::new(section.command[0])
+        .args(&section.command[1..])
+        .current_dir(root)
+        .stderr(Stdio::inherit())
+        .output();
+    let (passed, printed) = match result {
+        Ok(result) => (result.status.success(), String::from_utf8_lossy(&result.stdout).into_owned()),
+        Err(error) => (false, error.to_string()),
+    };
+    print!("{printed}");
+    (passed, printed)
+}
+
+/// Runs a benchmark several times, and prints its times as a table.
+fn time(root: &Path, section: &Section) -> (bool, String) {
+    let mut runs = Vec::new();
+    for _ in 0..TIMED_RUNS {
+        let (passed, printed) = once(root, section);
+        if !passed {
+            return (false, printed);
+        }
+        runs.push(printed);
+    }
+    let table = criterion::table(&runs);
+    println!("{table}");
+    (true, table)
+}
+
+fn machine(root: &Path) -> String {
+    let cpu = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
+    let model = cpu
+        .lines()
+        .find_map(|line| line.strip_prefix("model name"))
+        .map_or("unknown processor", |rest| rest.trim_start_matches([' ', '\t', ':']))
+        .to_owned();
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    format!(
+        "{cores} cores of {model}, {}, {}",
+        output(root, &["uname", "-sr"]),
+        output(root, &["rustc", "--version"])
+    )
+}
+
+fn output(root: &Path, command: &[&str]) -> String {
+    let result = Command::new(command[0]).args(&command[1..]).current_dir(root).output();
+    result.map_or_else(|_| String::new(), |result| String::from_utf8_lossy(&result.stdout).trim().to_owned())
+}
