@@ -100,7 +100,7 @@ fn followed(trace: &[Event]) -> &'static str {
     let during = || trace.iter().filter(|event| during_ns.contains(&event.at_ns));
     // every start warns of the open listeners
     let is_warning =
-        |event: &&Event| matches!(&event.data, Data::Logged(module) if module != "milena::security");
+        |event: &&Event| matches!(&event.data, Data::Logged(module) if module != "milena_node::security");
     let logged = || during().filter(is_warning);
     let says = |what: &str| logged().any(|event| event.detail.contains(what));
     match during().find(|event| event.kind == "ended").map(|event| &*event.detail) {

@@ -8,12 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
-use milena::{Format, Formatting};
 use milena_broker::Broker;
 use milena_config::{ServerConfig, parse_properties};
 use milena_log::meta_properties::MetaProperties;
 use milena_log::names::META_PROPERTIES;
 use milena_metalog::MetaLog;
+use milena_node::{Format, Formatting};
 use milena_runtime::sync::Notify;
 use milena_runtime::{Runtime, select};
 use milena_types::{DirectoryId, ErrorCode, LeaderEpoch, Offset};
@@ -374,13 +374,15 @@ impl Cluster {
     async fn run_node(self, runtime: Runtime, config: ServerConfig) {
         let incarnation = self.node.incarnation();
         if let Some(id) = self.cluster_to_format() {
-            match milena::format(&runtime, &config, Formatting::of_the_rest(&id, Format::Configured)).await {
+            match milena_node::format(&runtime, &config, Formatting::of_the_rest(&id, Format::Configured))
+                .await
+            {
                 // a disk that could not be used is formatted before a later start
                 Ok(done) => self.member(|member| member.has_new_disk &= !done.left_out.is_empty()),
                 Err(error) => return self.ended(format!("format: {error}")),
             }
         }
-        let node = match milena::Node::start(&runtime, config).await {
+        let node = match milena_node::Node::start(&runtime, config).await {
             Ok(node) => node,
             Err(error) => return self.ended(format!("start: {error}")),
         };
@@ -441,7 +443,7 @@ impl Cluster {
         self.member(|member| (member.has_new_disk, member.new_disk_at) = (true, Some(now)));
     }
 
-    async fn stop_node(&self, node: milena::Node) -> String {
+    async fn stop_node(&self, node: milena_node::Node) -> String {
         let snapshot = node.broker().expect("it is a broker").snapshot().await;
         // a stop does not touch partitions that are out of service
         let mut served = Vec::new();

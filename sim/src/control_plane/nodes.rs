@@ -4,9 +4,9 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
-use milena::{Format, Formatting, InitialController};
 use milena_broker::Broker;
 use milena_config::{Endpoint, ServerConfig, parse_properties};
+use milena_node::{Format, Formatting, InitialController};
 use milena_runtime::sync::Notify;
 use milena_runtime::{Runtime, select};
 use milena_types::{NodeId, Offset, Uuid};
@@ -270,10 +270,12 @@ impl Nodes {
         let incarnation = self.node(index).incarnation();
         // an operator formats once, and again if a crash interrupted it
         let how = self.shape.format(index);
-        if let Err(error) = milena::format(&runtime, &config, Formatting::of_the_rest(CLUSTER, how)).await {
+        if let Err(error) =
+            milena_node::format(&runtime, &config, Formatting::of_the_rest(CLUSTER, how)).await
+        {
             return self.ended_by_itself(index, format!("format: {error}"));
         }
-        let node = match milena::Node::start(&runtime, config).await {
+        let node = match milena_node::Node::start(&runtime, config).await {
             Ok(node) => node,
             Err(error) => return self.ended_by_itself(index, format!("start: {error}")),
         };

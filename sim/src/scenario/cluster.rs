@@ -175,7 +175,7 @@ impl ScenarioCluster {
         node.boot(start(move |runtime| {
             let (server, config, world, name) = (server.clone(), config.clone(), world.clone(), name.clone());
             async move {
-                let node = match milena::Node::start(&runtime, config).await {
+                let node = match milena_node::Node::start(&runtime, config).await {
                     Ok(node) => node,
                     Err(error) => return server.lock().ended = Some(error.to_string()),
                 };

@@ -107,7 +107,7 @@ fn boot(world: &World, node: &Node) {
     node.boot(start(move |runtime: Runtime| {
         let (world, config) = (world.clone(), config.clone());
         async move {
-            match milena::Node::start(&runtime, config).await {
+            match milena_node::Node::start(&runtime, config).await {
                 Ok(node) => {
                     let reason = node.failed().await;
                     world.note("ended", format!("failed: {reason}"));

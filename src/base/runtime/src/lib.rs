@@ -22,7 +22,7 @@ use milena_types::Instant;
 
 pub use clock::Clock;
 pub use disk::{Disk, Entry, EntryKind, File, Open, Space, Storage};
-pub use milena_config::{AllowList, ForbiddenPath, PathRules, SecurityProtocol};
+pub use milena_types::{AllowList, ForbiddenPath, PathRules, SecurityProtocol};
 pub use network::{Connection, ConnectionSecurity, Listener, Network, ReadHalf, WriteHalf};
 pub use off_lane::{OffLane, Slot};
 pub use shared::{Interleave, Shared};

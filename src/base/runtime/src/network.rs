@@ -3,7 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 use std::task::{Context, Poll};
 
-use milena_config::SecurityProtocol;
+use milena_types::SecurityProtocol;
 
 use crate::io::{AsyncRead, AsyncWrite, ErrorKind, Result};
 use crate::{BoxFuture, File};

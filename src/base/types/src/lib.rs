@@ -8,6 +8,8 @@ pub mod internal_topics;
 mod isolation;
 mod names;
 mod numbers;
+mod restricted_paths;
+mod security_protocol;
 mod time;
 mod uuid;
 
@@ -18,5 +20,7 @@ pub use numbers::{
     BrokerEpoch, HighWatermark, LastStableOffset, LeaderEpoch, LogEndOffset, LogStartOffset, NodeId, Offset,
     PartitionEpoch, PartitionIndex, ProducerEpoch, ProducerId, Sequence,
 };
+pub use restricted_paths::{AllowList, ForbiddenPath, PathRules};
+pub use security_protocol::SecurityProtocol;
 pub use time::{Instant, Timestamp};
 pub use uuid::{ClusterId, DirectoryId, InvalidUuid, TopicId, Uuid};

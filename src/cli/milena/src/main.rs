@@ -1,5 +1,5 @@
 //! The binary: parses the command line, creates the host, and runs one command. It contains none of Kafka's
-//! rules. The node itself is in the library of this crate, which the simulator uses too.
+//! rules. The node itself is in `milena-node`, which the simulator uses too.
 
 mod command;
 mod logging;

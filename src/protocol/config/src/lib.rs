@@ -39,7 +39,6 @@ mod providers;
 mod quorum;
 mod registry;
 mod replication;
-mod restricted_paths;
 mod security;
 mod server;
 mod settings;
@@ -58,7 +57,7 @@ pub use describe::{
 };
 pub use describe_target::{DescribeTarget, only_named};
 pub use dynamic::Dynamic;
-pub use endpoint::{Endpoint, Listener, SecurityProtocol, Voter};
+pub use endpoint::{Endpoint, Listener, Voter};
 pub use environment::java_options::jaas_file_in;
 pub use environment::{ConfiguredDirectories, directories_of};
 pub use error::{ConfigError, InvalidConfig};
@@ -67,13 +66,13 @@ pub use groups::GroupsConfig;
 pub use http::{HttpAuthentication, HttpConfig, HttpUser};
 pub use key::{Check, Default, Key, Kind};
 pub use keys::{broker_key, broker_keys, dynamic_key, own_keys, security_keys, topic_key, topic_keys};
+pub use milena_types::{AllowList, ForbiddenPath, PathRules, SecurityProtocol};
 pub use node_settings::{FirstStart, NodeSettings, ScramUser};
 pub use properties::{parse_properties, parse_set, read_properties};
 pub use providers::{ConfigSources, resolve_providers};
 pub use quorum::QuorumConfig;
 pub use registry::{RegistryConfig, SubjectStrategy};
 pub use replication::ReplicationConfig;
-pub use restricted_paths::{AllowList, ForbiddenPath, PathRules};
 pub use security::{
     AuthorizerSettings, ClientAuth, ClientSecuritySettings, ListenerSecuritySettings, QuotaWindow,
     SaslSettings, Secret, SecurityConfig, TlsSettings, TokenSettings,

@@ -253,7 +253,8 @@ mod tests {
     #[test]
     fn every_served_api_has_documented_and_compared_permissions() {
         let words = |text: &'static str| text.split(|letter: char| !letter.is_ascii_alphanumeric());
-        let rows = include_str!("../../../../docs/acls.md").lines().filter_map(|line| line.strip_prefix("| "));
+        let rows =
+            include_str!("../../../../docs/acls.md").lines().filter_map(|line| line.strip_prefix("| "));
         let documented: BTreeSet<&str> =
             rows.filter_map(|row| row.split('|').next()).flat_map(words).collect();
         let compared: BTreeSet<&str> =

@@ -54,7 +54,8 @@ mod tests {
 
     #[test]
     fn links_and_sources_are_found_in_a_line() {
-        let line = "[a](limits.md#disks) and [b](https://example.com), `src/storage/log`, `src/{a,b}`, ![c](x.png)";
+        let line =
+            "[a](limits.md#disks) and [b](https://example.com), `src/storage/log`, `src/{a,b}`, ![c](x.png)";
         assert_eq!(links(line).collect::<Vec<_>>(), ["limits.md", "x.png"]);
         assert_eq!(sources(line).collect::<Vec<_>>(), ["src/storage/log"]);
     }

@@ -189,7 +189,8 @@ mod tests {
             ("c", ""),
             ("d", "fn f(a: &crate::a::A) {}\n"),
         ];
-        let expected = "src/server/broker/src: modules import each other in a loop: `a` → `folder` → `d` → `a`";
+        let expected =
+            "src/server/broker/src: modules import each other in a loop: `a` → `folder` → `d` → `a`";
         assert_eq!(found(&files), [expected]);
         assert_eq!(found(&files[..3]), [""; 0]);
     }
@@ -198,7 +199,10 @@ mod tests {
     fn a_loop_within_a_folder_is_named() {
         let files =
             [("f", "use crate::f::a::A;\n"), ("f/a", "use super::b::B;\n"), ("f/b", "use super::{F, a};\n")];
-        assert_eq!(found(&files), ["src/server/broker/src/f: modules import each other in a loop: `a` → `b` → `a`"]);
+        assert_eq!(
+            found(&files),
+            ["src/server/broker/src/f: modules import each other in a loop: `a` → `b` → `a`"]
+        );
     }
 
     #[test]

@@ -191,7 +191,10 @@ mod tests {
 
     #[test]
     fn a_correct_file_has_no_problems() {
-        assert_eq!(found_in("src/storage/log/src/a.rs", "//! A file.\nfn short() {\n    work();\n}\n"), [""; 0]);
+        assert_eq!(
+            found_in("src/storage/log/src/a.rs", "//! A file.\nfn short() {\n    work();\n}\n"),
+            [""; 0]
+        );
     }
 
     #[test]

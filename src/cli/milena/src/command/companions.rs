@@ -12,11 +12,11 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use milena::Node;
-use milena::services::{self, ServiceListeners};
 use milena_access::open_address;
 use milena_config::{Endpoint, HttpConfig, ServerConfig, Settings, broker_key};
 use milena_connect::OwnSecrets;
+use milena_node::Node;
+use milena_node::services::{self, ServiceListeners};
 use milena_runtime::Runtime;
 use milena_types::{Instant, NodeId};
 use rustix::process::{Pid, Signal, kill_process};

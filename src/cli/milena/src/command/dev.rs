@@ -2,10 +2,10 @@
 //! connections, but a crash stops all nodes. In production, each node needs its own process and machine.
 
 use clap::Args;
-use milena::{Format, Formatting, InitialController, Node};
 use milena_config::{Endpoint, Origin, ServerConfig, Setting, parse_set};
 use milena_host::Host;
 use milena_log::names::META_PROPERTIES;
+use milena_node::{Format, Formatting, InitialController, Node};
 use milena_runtime::sync::{mpsc, oneshot};
 use milena_runtime::{Lane, Runtime, select};
 use milena_types::{NodeId, Uuid};
@@ -205,7 +205,7 @@ impl Dev {
             .collect();
         for config in configs {
             let how = Formatting::of_the_rest(&cluster_id, Format::InitialControllers(first.clone()));
-            milena::format(runtime, config, how).await.map_err(|error| error.to_string())?;
+            milena_node::format(runtime, config, how).await.map_err(|error| error.to_string())?;
         }
         remember(&port_file, self.port)
     }

@@ -2,8 +2,8 @@
 //! kafka-storage. `milena serve` does the same for a new node whose environment asks for it.
 
 use clap::Args;
-use milena::{Format, FormatOutcome, Formatted, Formatting, InitialController, Node};
 use milena_config::{FirstStart, ScramUser, ServerConfig};
+use milena_node::{Format, FormatOutcome, Formatted, Formatting, InitialController, Node};
 use milena_runtime::Runtime;
 use milena_security::sasl::{AddScram, Credentials, ScramCredential, ScramMechanism};
 use milena_types::Uuid;
@@ -87,7 +87,7 @@ pub async fn run(runtime: &Runtime, asked: FormatNode) -> Result<(), Problem> {
         users,
         ignore: asked.ignore_formatted,
     };
-    let done = milena::format(runtime, &config, formatting).await;
+    let done = milena_node::format(runtime, &config, formatting).await;
     let FormatOutcome { formatted, left_out } = done.map_err(|error| error.to_string())?;
     for path in &left_out {
         output::line(format_args!("skipped {path}: it cannot be used"));
@@ -128,7 +128,7 @@ pub async fn at_first_start(
         voters.push(text.trim().parse().map_err(|reason| format!("KAFKA_INITIAL_CONTROLLERS: {reason}"))?);
     }
 
-    let formatted = milena::format_new(runtime, config, &cluster_id, voters, users).await;
+    let formatted = milena_node::format_new(runtime, config, &cluster_id, voters, users).await;
     formatted.map_err(|error| format!("{origin}: {error}"))
 }
 

@@ -1,12 +1,12 @@
 //! What a secured node tells its children about logging in, and the login that a child makes of it.
-//! [`milena::services`] has the node's side.
+//! [`milena_node::services`] has the node's side.
 
 use std::net::SocketAddr;
 
-use milena::services::{self, ServiceListeners};
 use milena_access::{ClusterLogin, UserListener};
 use milena_client::{HostPort, OwnNode, Security, SecuritySettings};
 use milena_config::{HttpUser, Origin, Secret, ServerConfig, Setting};
+use milena_node::services::{self, ServiceListeners};
 use milena_rpc::ClientSecurity;
 use milena_runtime::Runtime;
 use milena_security::sasl::{Mechanism, SaslClient};

@@ -14,10 +14,10 @@ use std::fs;
 use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use milena::Node;
 use milena_config::{ServerConfig, read_properties, resolve_providers};
 use milena_connect::OwnSecrets;
 use milena_metadata::ConfigResource;
+use milena_node::Node;
 use milena_types::NodeId;
 
 use super::Problem;

@@ -3,9 +3,9 @@
 use std::net::SocketAddr;
 
 use clap::Args;
-use milena::{DirectoryError, Node, StartError};
 use milena_config::{Origin, Setting};
 use milena_host::Host;
+use milena_node::{DirectoryError, Node, StartError};
 use milena_runtime::select;
 
 use super::Problem;
@@ -42,7 +42,7 @@ pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
     let Configured { node: config, first_start } = serve.configuration.read(serve.listen.map(flag))?;
     crate::logging::audit_to(config.security.audit_log.as_deref())?;
     // the examples would fail without a login
-    let shows_examples = config.roles.broker && !milena::services::is_secured(&config);
+    let shows_examples = config.roles.broker && !milena_node::services::is_secured(&config);
     let data = config.log_dirs.join(",");
     let mut signals = host.shutdown_signal().map_err(|error| format!("cannot wait for signals: {error}"))?;
     let runtime = host.runtime();
