@@ -1,4 +1,5 @@
-//! Import loops between the modules of `src/server/broker`, and modules that use all of `Broker`. Reads the paths behind `crate::` and `super::` as text.
+//! Import loops between the modules of a crate, and modules of the broker that use all of `Broker`. Reads the
+//! paths behind `crate::` and `super::` as text.
 //!
 //! Folders count as modules, and so do the files in a folder. A file may use its folder's `mod.rs`, and the other way round.
 
@@ -6,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs;
 use std::path::Path;
 
-/// The sources that are checked.
-const SOURCES: &str = "src/server/broker/src";
+/// The sources of the broker.
+const BROKER_SOURCES: &str = "src/server/broker/src";
 /// The module of `Broker`, and the modules that may use it.
 const BROKER: &str = "broker";
 const BROKER_USERS: [&str; 2] = ["service", "handler"];
@@ -17,11 +18,12 @@ type Module = Vec<String>;
 /// The modules that each module of one folder uses.
 type Uses = BTreeMap<String, BTreeSet<String>>;
 
-/// Every loop and every forbidden use of `Broker`, one sentence each.
-pub fn problems(root: &Path) -> Vec<String> {
+/// Every loop and every forbidden use of `Broker`, one sentence each, for the crate in `folder`.
+pub fn problems(root: &Path, folder: &str) -> Vec<String> {
+    let sources = format!("{folder}/src");
     let mut files = BTreeMap::new();
-    read(&root.join(SOURCES), &mut Module::new(), &mut files);
-    check(&files)
+    read(&root.join(&sources), &mut Module::new(), &mut files);
+    check(&sources, &files)
 }
 
 fn read(folder: &Path, module: &mut Module, files: &mut BTreeMap<Module, String>) {
@@ -32,20 +34,24 @@ fn read(folder: &Path, module: &mut Module, files: &mut BTreeMap<Module, String>
             module.push(name);
             read(&path, module, files);
             module.pop();
-        } else if path.extension().is_some_and(|extension| extension == "rs") && name != "lib" {
-            let own = if name == "mod" { None } else { Some(name) };
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            let is_crate_root = module.is_empty() && (name == "lib" || name == "main");
+            let own = if name == "mod" || is_crate_root { None } else { Some(name) };
             let text = fs::read_to_string(&path).unwrap_or_default();
             files.insert(module.iter().cloned().chain(own).collect(), text);
         }
     }
 }
 
-fn check(files: &BTreeMap<Module, String>) -> Vec<String> {
+fn check(sources: &str, files: &BTreeMap<Module, String>) -> Vec<String> {
     let tests: BTreeSet<Module> =
         files.iter().flat_map(|(module, text)| test_modules(module, text)).collect();
     let mut folders: BTreeMap<Module, Uses> = BTreeMap::new();
     let mut found = Vec::new();
-    for (module, text) in files.iter().filter(|(module, _)| !tests.contains(*module)) {
+    for (module, text) in files {
+        if tests.iter().any(|test| module.starts_with(test)) {
+            continue;
+        }
         for used in used_paths(module, &without_tests(text)) {
             let common = module.iter().zip(&used).take_while(|(own, other)| own == other).count();
             let (Some(from), Some(to)) = (module.get(common), used.get(common)) else { continue };
@@ -56,14 +62,19 @@ fn check(files: &BTreeMap<Module, String>) -> Vec<String> {
             }
         }
     }
-    let top = folders.get(&Module::new());
-    for (module, _) in top.into_iter().flatten().filter(|(_, uses)| uses.contains(BROKER)) {
-        if !BROKER_USERS.contains(&module.as_str()) {
-            found.push(format!("{SOURCES}: `{module}` uses `Broker`: pass it only the parts that it needs"));
+
+    if sources == BROKER_SOURCES {
+        for (module, uses) in folders.get(&Module::new()).into_iter().flatten() {
+            if uses.contains(BROKER) && !BROKER_USERS.contains(&module.as_str()) {
+                found.push(format!(
+                    "{sources}: `{module}` uses `Broker`: pass it only the parts that it needs"
+                ));
+            }
         }
     }
+
     for (folder, uses) in &folders {
-        let place = [&[SOURCES.to_owned()], folder.as_slice()].concat().join("/");
+        let place = [&[sources.to_owned()], folder.as_slice()].concat().join("/");
         found.extend(loops(uses).iter().map(|names| {
             let names: Vec<String> = names.iter().map(|name| format!("`{name}`")).collect();
             format!("{place}: modules import each other in a loop: {}", names.join(" → "))
@@ -178,7 +189,7 @@ mod tests {
 
     fn found(files: &[(&str, &str)]) -> Vec<String> {
         let module = |path: &str| path.split('/').map(str::to_owned).collect();
-        check(&files.iter().map(|(path, text)| (module(path), (*text).to_owned())).collect())
+        check(BROKER_SOURCES, &files.iter().map(|(path, text)| (module(path), (*text).to_owned())).collect())
     }
 
     #[test]

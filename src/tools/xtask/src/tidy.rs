@@ -1,11 +1,10 @@
 //! Checks that the compiler does not make: dependencies between crates, module documentation, locks,
 //! and unfinished code. Source files are read as text.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::{docs, module_loops};
+use crate::{docs, layers, module_loops};
 
 /// The files that may use plain locks, atomics or thread-locals, because they implement the replacement for
 /// them, or because the order of their accesses changes no answer.
@@ -39,9 +38,14 @@ pub fn problems(root: &Path) -> Vec<String> {
         let text = fs::read_to_string(&path).unwrap_or_else(|error| panic!("{name}: {error}"));
         check_file(&name, &text, &mut found);
     }
-    check_edges(root, &mut found);
+
+    let crates = layers::crates(root);
+    found.extend(layers::problems(&crates));
+    for member in &crates {
+        found.extend(module_loops::problems(root, &member.folder));
+    }
+
     found.extend(docs::dead_paths(root));
-    found.extend(module_loops::problems(root));
     found
 }
 
@@ -64,6 +68,9 @@ fn check_file(name: &str, text: &str, found: &mut Vec<String>) {
         if !world && code.contains("tokio::") && !name.starts_with("src/base/runtime/") {
             found.push(format!("{name}:{number}: tokio outside `runtime`, `host` and `sim`"));
         }
+        if includes_another_crate(name, code) {
+            found.push(format!("{name}:{number}: `#[path]` leads into another crate; depend on it instead"));
+        }
         if name != "src/tools/xtask/src/tidy.rs" {
             for leftover in ["todo!(", "unimplemented!(", "FIXME", "XXX", "#[ignore"] {
                 if line.contains(leftover) {
@@ -74,86 +81,31 @@ fn check_file(name: &str, text: &str, found: &mut Vec<String>) {
     }
 }
 
+/// Whether `code`, a line of the file `name`, is a `#[path]` attribute that leads out of the file's crate.
+fn includes_another_crate(name: &str, code: &str) -> bool {
+    let Some(path) = code.trim_start().strip_prefix("#[path = \"") else {
+        return false;
+    };
+
+    // `src/LAYER/CRATE`, `sim/world`, or one folder at the top.
+    let crate_depth = if name.starts_with("src/") {
+        3
+    } else if name.starts_with("sim/world/") {
+        2
+    } else {
+        1
+    };
+    let file_depth = name.matches('/').count();
+    let steps_up = path.matches("../").count();
+    file_depth < crate_depth + steps_up
+}
+
 fn is_plain_lock(code: &str) -> bool {
     ["std::sync::Mutex", "std::sync::RwLock", "sync::atomic", "OnceLock", "LazyLock", "thread_local!"]
         .iter()
         .any(|lock| code.contains(lock))
         && !code.contains("milena_runtime")
         && !code.contains("disallowed")
-}
-
-/// Compares the dependencies between the workspace's crates with the table in `docs/architecture.md`.
-fn check_edges(root: &Path, found: &mut Vec<String>) {
-    let allowed = allowed_edges(&root.join("docs/architecture.md"));
-    let mut manifests: Vec<PathBuf> = list(&root.join("src"));
-    manifests.push(root.join("sim"));
-    for folder in manifests {
-        let manifest = folder.join("Cargo.toml");
-        let Ok(text) = fs::read_to_string(&manifest) else { continue };
-        let name = folder.file_name().expect("a crate's directory has a name").to_string_lossy().into_owned();
-        let Some(may) = allowed.get(&name) else {
-            found.push(format!("docs/architecture.md: no row for the crate `{name}` in the table of crates"));
-            continue;
-        };
-        for used in own_dependencies(&text) {
-            if !may.contains(&used) && !may.contains("everything") {
-                found.push(format!(
-                    "{}: `{name}` may not use `{used}` (docs/architecture.md)",
-                    manifest.display()
-                ));
-            }
-        }
-        let linked = text.split("[dev-dependencies]").next().unwrap_or_default();
-        if own_dependencies(linked).contains("meter") {
-            found.push(format!("{}: `meter` is for tests, under [dev-dependencies]", manifest.display()));
-        }
-        if text.lines().any(|line| line.starts_with("tokio"))
-            && !["runtime", "host", "sim"].contains(&name.as_str())
-        {
-            found.push(format!("{}: only runtime, host and sim list tokio", manifest.display()));
-        }
-    }
-}
-
-fn own_dependencies(manifest: &str) -> BTreeSet<String> {
-    manifest
-        .lines()
-        .filter_map(|line| line.strip_prefix("milena"))
-        .filter_map(|rest| {
-            let end = rest.find(['.', ' ', '='])?;
-            Some(rest[..end].strip_prefix('-').unwrap_or("milena").to_owned())
-        })
-        .collect()
-}
-
-/// Parses the rows `| layer | crate | job | may use |`. "words" stands for all crates of the layer words
-/// except `runtime`, "rules" for those of the layer rules.
-fn allowed_edges(document: &Path) -> BTreeMap<String, BTreeSet<String>> {
-    let text = fs::read_to_string(document).unwrap_or_default();
-    let rows: Vec<Vec<String>> = text
-        .lines()
-        .filter(|line| line.starts_with("| ") && line.contains('`'))
-        .map(|line| line.trim_matches('|').split('|').map(|cell| cell.trim().replace('`', "")).collect())
-        .filter(|row: &Vec<String>| row.len() == 4)
-        .collect();
-    let of_layer = |layer: &str| -> BTreeSet<String> {
-        rows.iter().filter(|row| row[0] == layer).map(|row| row[1].clone()).collect()
-    };
-    let (mut words, rules) = (of_layer("words"), of_layer("rules"));
-    words.remove("runtime");
-    rows.iter()
-        .map(|row| {
-            let mut may = BTreeSet::new();
-            for word in row[3].split([' ', ',']).filter(|word| !word.is_empty()) {
-                match word {
-                    "words" => may.extend(words.iter().cloned()),
-                    "rules" => may.extend(rules.iter().cloned()),
-                    one => drop(may.insert(one.to_owned())),
-                }
-            }
-            (row[1].clone(), may)
-        })
-        .collect()
 }
 
 fn rust_files(root: &Path) -> Vec<PathBuf> {
@@ -198,17 +150,17 @@ mod tests {
     }
 
     #[test]
+    fn a_path_attribute_must_stay_in_its_crate() {
+        let file = "src/storage/log/tests/a.rs";
+        assert_eq!(found_in(file, "//! x\n#[path = \"../src/b.rs\"]\n"), [""; 0]);
+        assert!(found_in(file, "//! x\n#[path = \"../../tier/b.rs\"]\n")[0].contains("another crate"));
+    }
+
+    #[test]
     fn every_check_reports_its_problem() {
         assert!(found_in("src/a.rs", "fn a() {}\n")[0].contains("must begin with `//!`"));
         assert!(found_in("src/a.rs", "//! x\nuse std::sync::Mutex;\n")[0].contains("plain lock"));
         assert!(found_in("src/a.rs", "//! x\ntokio::spawn(x);\n")[0].contains("tokio outside"));
         assert!(found_in("src/a.rs", "//! x\nfn a() { todo!() }\n")[0].contains("unfinished"));
-    }
-
-    #[test]
-    fn dependencies_are_found_in_manifests() {
-        let manifest =
-            "[dependencies]\nmilena-types.workspace = true\nmilena = { path = \"x\" }\nbytes = \"1\"\n";
-        assert_eq!(own_dependencies(manifest), BTreeSet::from(["types".to_owned(), "milena".to_owned()]));
     }
 }
