@@ -122,24 +122,9 @@ pub fn span(text: &str) -> Option<Duration> {
 
 /// The one of `known` that is similar to `word`.
 pub fn nearest<'a>(word: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
-    let scored = known.map(|candidate| (distance(word, candidate), candidate));
+    let scored = known.map(|candidate| (strsim::levenshtein(word, candidate), candidate));
     let (far, candidate) = scored.min()?;
     (far <= 2.max(word.len() / 3)).then_some(candidate)
-}
-
-/// The number of letters to change, add or remove to get from `left` to `right`.
-fn distance(left: &str, right: &str) -> usize {
-    let right: Vec<char> = right.chars().collect();
-    let mut row: Vec<usize> = (0..=right.len()).collect();
-    for (i, a) in left.chars().enumerate() {
-        let mut diagonal = std::mem::replace(&mut row[0], i + 1);
-        for (j, b) in right.iter().enumerate() {
-            let changed = diagonal + usize::from(a != *b);
-            diagonal = row[j + 1];
-            row[j + 1] = changed.min(row[j] + 1).min(diagonal + 1);
-        }
-    }
-    row[right.len()]
 }
 
 #[cfg(test)]

@@ -9,6 +9,8 @@ pub(crate) fn nearest(wrong: &str, known: impl Iterator<Item = &'static str>) ->
     if wrong.len() > LONGEST {
         return None;
     }
+    // strsim counts characters, and each wrong byte is to count
+    let wrong: String = wrong.bytes().map(char::from).collect();
     let wrong: Vec<String> = wrong.split(['.', '_', '-', ' ']).map(str::to_ascii_lowercase).collect();
     known.filter_map(|name| Some((edits(&wrong, name)?, name))).min().map(|(_, name)| name)
 }
@@ -25,7 +27,7 @@ fn edits(wrong: &[String], name: &'static str) -> Option<usize> {
     }
     let mut edits = 0;
     for (word, wrong) in words.iter().zip(wrong) {
-        let distance = distance(wrong.as_bytes(), word.as_bytes());
+        let distance = strsim::osa_distance(wrong, word);
         // in a short word, two letters can make another word: `min` and `max`
         if distance > 1 && word.len() < 6 {
             return None;
@@ -33,26 +35,6 @@ fn edits(wrong: &[String], name: &'static str) -> Option<usize> {
         edits += distance;
     }
     (edits <= MOST).then_some(edits)
-}
-
-/// The number of bytes to insert, delete, replace, or swap with their neighbour.
-fn distance(a: &[u8], b: &[u8]) -> usize {
-    let mut before: Vec<usize> = Vec::new();
-    let mut above: Vec<usize> = (0..=b.len()).collect();
-    for (i, &x) in a.iter().enumerate() {
-        let mut row = Vec::with_capacity(b.len() + 1);
-        row.push(i + 1);
-        for (j, &y) in b.iter().enumerate() {
-            let replaced = above[j] + usize::from(x != y);
-            let mut best = replaced.min(above[j + 1] + 1).min(row[j] + 1);
-            if i > 0 && j > 0 && x == b[j - 1] && a[i - 1] == y {
-                best = best.min(before[j - 1] + 1);
-            }
-            row.push(best);
-        }
-        before = std::mem::replace(&mut above, row);
-    }
-    above[b.len()]
 }
 
 #[cfg(test)]

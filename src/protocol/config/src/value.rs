@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use milena_text::float::parse_float;
+
 use crate::InvalidConfig;
 use crate::key::{Check, Key, Kind};
 
@@ -106,16 +108,9 @@ fn typed(kind: Kind, text: &str) -> Result<Value, String> {
     }
 }
 
-/// Parses `text` like Java's `Double.parseDouble`, except for `NaN`, which no range excludes, and hexadecimal
-/// numbers.
+/// Refuses `NaN`, which no range would exclude.
 fn real(text: &str) -> Option<f64> {
-    match text.trim_start_matches(['+', '-']) {
-        "Infinity" => text.parse().ok(),
-        digits if digits.starts_with(|c: char| c.is_ascii_digit() || c == '.') => {
-            text.strip_suffix(['f', 'F', 'd', 'D']).unwrap_or(text).parse().ok()
-        }
-        _ => None,
-    }
+    parse_float(text).filter(|number: &f64| !number.is_nan())
 }
 
 /// Checks a list like Kafka's `ValidList`. If `words` is empty, all items are allowed.

@@ -2,10 +2,9 @@
 
 mod dates;
 mod decimal;
-mod float;
 mod text;
 
 pub use dates::{DatePattern, civil, epoch_days};
 pub use decimal::Decimal;
-pub use float::Float;
+pub use milena_text::float::Float;
 pub use text::{ISO_DATE, ISO_TIME, ISO_TIMESTAMP, iso_text, plain_text, to_java_string};

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use milena_connect_api::{Config, Data, Error, Field, Key, KeyType, Result, Schema, Type, Value};
+use milena_text::float::parse_float;
 
 use super::shape::{FIELDS, Shape, entry, non_empty_list, text, with_fields};
 use super::{Build, Built, Definition, Side, on_data};
@@ -158,15 +159,10 @@ fn wrapped(kind: &Type, number: i64) -> Value {
 }
 
 fn parsed(kind: &Type, text: &str) -> Option<Value> {
-    let float = || match text.trim() {
-        word if matches!(word.trim_start_matches(['+', '-']), "NaN" | "Infinity") => Some(word),
-        number => Some(number.strip_suffix(['f', 'F', 'd', 'D']).unwrap_or(number))
-            .filter(|number| number.contains(|next: char| next.is_ascii_digit())),
-    };
     match kind {
         Type::Boolean => Some(Value::Boolean(text.eq_ignore_ascii_case("true"))),
-        Type::Float32 => float()?.parse().ok().map(Value::Float32),
-        Type::Float64 => float()?.parse().ok().map(Value::Float64),
+        Type::Float32 => parse_float(text.trim()).map(Value::Float32),
+        Type::Float64 => parse_float(text.trim()).map(Value::Float64),
         _ => integer_as(kind, text.parse().ok()?).ok(),
     }
 }

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use milena_text::float::format_double;
+
 use super::{Avro, Field, Kind, Type, TypeId, split_name};
 use crate::Dependency;
 use crate::document::{Json, Object};
@@ -65,7 +67,7 @@ impl Avro {
 impl Parser {
     fn document(&mut self, text: &str) -> Result<TypeId> {
         let mut json = Json::parse_with_comments(text)?;
-        json.respell_floats(java_double);
+        json.respell_floats(format_double);
         self.defined.clear();
         self.any(&json, "")
     }
@@ -197,7 +199,7 @@ impl Parser {
             of,
             doc: object.text("doc").map(String::from),
             default: quoted_number
-                .map(java_double)
+                .map(format_double)
                 .map(Json::Number)
                 .or_else(|| object.get("default").cloned()),
             order,
@@ -268,13 +270,4 @@ pub(super) fn check_name(name: &str) -> Result<()> {
         refuse!("`{name}` is not a valid name: use letters, digits and `_`, and do not start with a digit");
     }
     Ok(())
-}
-
-/// As Java's `Double.toString` spells it.
-pub(super) fn java_double(number: f64) -> String {
-    if number == 0.0 || (1e-3..1e7).contains(&number.abs()) {
-        return format!("{number:?}");
-    }
-    let text = format!("{number:E}");
-    if text.contains('.') { text } else { text.replace('E', ".0E") }
 }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use milena_text::float::format_double;
+
 use super::{Avro, Field, Kind, Type, TypeId, split_name};
 use crate::document::{Json, Object};
 use crate::error::{Result, deeper};
@@ -105,10 +107,7 @@ impl Printer<'_> {
         match (&field.default, &self.avro.types[field.of].kind) {
             (Some(Json::Number(digits)), Kind::Float | Kind::Double) if self.style == Style::Normalized => {
                 let number = digits.parse().ok().filter(|number: &f64| number.is_finite());
-                object.set(
-                    "default",
-                    Json::Number(number.map_or_else(|| digits.clone(), super::parse::java_double)),
-                );
+                object.set("default", Json::Number(number.map_or_else(|| digits.clone(), format_double)));
             }
             (Some(default), _) => object.set("default", default.clone()),
             (None, _) => {}

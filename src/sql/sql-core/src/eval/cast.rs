@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use milena_text::float::parse_float;
+
 use super::Outcome;
 use crate::error::excerpt;
 use crate::function::decode_base64;
@@ -145,10 +147,7 @@ fn parse(text: &str, to: &SqlType, is_exact: bool) -> Option<Value> {
         SqlType::Boolean if starts(["false", "no"]) || !is_exact => false.into(),
         SqlType::Int => Value::Int(text.parse().ok()?),
         SqlType::BigInt => Value::BigInt(text.parse().ok()?),
-        SqlType::Double => {
-            let number: f64 = text.strip_suffix(['d', 'D', 'f', 'F']).unwrap_or(text).parse().ok()?;
-            number.is_finite().then_some(number)?.into()
-        }
+        SqlType::Double => Value::Double(parse_float(text).filter(|number: &f64| number.is_finite())?),
         SqlType::Bytes => Value::Bytes(decode_base64(text)?.into()),
         SqlType::Date => Value::Date(iso::parse_date(text)? as i32),
         SqlType::Time if text.contains(':') => Value::Time(iso::parse_time(text)? as i32),

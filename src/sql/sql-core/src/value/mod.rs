@@ -11,7 +11,6 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 pub use decimal::{Decimal, Rounding};
-pub use text::format_double;
 pub(crate) use text::{to_json, write_json_string};
 pub(crate) use untyped::{Order, order_of};
 

@@ -4,24 +4,11 @@ use std::fmt::{self, Write};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use milena_text::float::Float;
 
 use super::Value;
 use crate::SqlType;
 use crate::time::iso;
-
-/// A double as Java prints it: `1.0`, `0.001`, `1.0E7`, `NaN`, `Infinity`.
-pub fn format_double(number: f64) -> String {
-    if number.is_infinite() {
-        return if number > 0.0 { "Infinity" } else { "-Infinity" }.to_owned();
-    }
-    if number.is_nan() || number == 0.0 || (1e-3..1e7).contains(&number.abs()) {
-        return format!("{number:?}");
-    }
-    // Java has at least two digits, which shows in the smallest double.
-    let text =
-        if number.abs() == f64::from_bits(1) { format!("{number:.1E}") } else { format!("{number:E}") };
-    if text.contains('.') { text } else { text.replace('E', ".0E") }
-}
 
 fn field(ty: &SqlType, index: usize) -> (Option<&str>, &SqlType) {
     match ty {
@@ -37,7 +24,7 @@ fn write_text(out: &mut dyn Write, value: &Value, ty: &SqlType) -> fmt::Result {
         Value::Boolean(value) => write!(out, "{value}"),
         Value::Int(number) => write!(out, "{number}"),
         Value::BigInt(number) => write!(out, "{number}"),
-        Value::Double(number) => out.write_str(&format_double(*number)),
+        Value::Double(number) => write!(out, "{}", Float(*number)),
         Value::Decimal(number) => write!(out, "{number}"),
         Value::String(text) => out.write_str(text),
         Value::Bytes(bytes) => out.write_str(&STANDARD.encode(bytes)),
