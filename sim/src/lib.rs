@@ -1,52 +1,47 @@
-//! The simulated world behind `milena_runtime`: a whole cluster runs on one thread, and one seed decides its
-//! schedule and faults.
-//!
-//! A run is `run(seed, limit, |world| async { .. })`. The future adds nodes, starts production code on them through
-//! a [`milena_runtime::Runtime`], and injects faults. Every event is hashed; [`double_run`] checks that a seed
-//! always gives the same run. Nothing here may read a real clock, a real disk or process-wide state. Only
-//! `executor.rs` names madsim and starts threads.
-
-#[cfg(not(madsim))]
-compile_error!(
-    "the simulator needs `--cfg madsim`. .cargo/config.toml sets it; a RUSTFLAGS variable, or running cargo \
-     from outside the repository, hides that file. Unset RUSTFLAGS, or add `--cfg madsim` to it."
-);
+//! Runs Milena under faults in the simulated world of `milena_world`, and checks its guarantees.
 
 pub mod campaign;
-mod clock;
 pub mod command;
 pub mod connect;
 pub mod control_plane;
-pub mod disk;
-mod double;
-mod entropy;
-mod executor;
 pub mod fault;
-mod hook;
 pub mod mini_cluster;
-pub mod net;
-mod node;
 pub mod oracle;
 pub mod plan;
-mod port;
+mod probes;
 pub mod registry;
-mod run;
 pub mod scenario;
 pub mod security;
 pub mod shrink;
 pub mod streams;
-mod task;
-mod trace;
 pub mod view;
 pub mod workload;
-pub mod world;
 
-pub use clock::{DRIFT_PPM_MAX, EPOCH_MS};
-pub use disk::{DiskControl, DiskEffect, DiskFault, DiskOp, DiskProfile, DiskStats, FileKind, Loss, When};
-pub use double::{Divergence, double_run, double_run_with};
-pub use entropy::{Ratio, Salt, Stream};
-pub use net::{Link, NetStats, NodeFaults};
-pub use node::{Node, NodeStats, Start, start};
-pub use run::{Failure, Options, RunResult, run, run_with};
-pub use trace::{Data, Difference, EVENTS_MAX, Event, first_difference};
-pub use world::{Random, World};
+pub use milena_world::{
+    DRIFT_PPM_MAX, Data, Difference, DiskControl, DiskEffect, DiskFault, DiskOp, DiskProfile, DiskStats,
+    Divergence, EPOCH_MS, EVENTS_MAX, Event, Failure, FileKind, Link, Loss, NetStats, Node, NodeFaults,
+    NodeStats, Options, Random, Ratio, RunResult, Salt, Start, Stream, When, World, double_run,
+    double_run_with, first_difference, run, run_with, start,
+};
+
+mod disk {
+    pub use milena_world::{DiskControl, DiskStats, FileKind, Loss};
+}
+mod entropy {
+    pub use milena_world::{Ratio, Salt, Stream};
+}
+mod net {
+    pub use milena_world::{Frame, WINDOW};
+}
+mod node {
+    pub use milena_world::{Node, start};
+}
+mod run {
+    pub use milena_world::{Failure, Options, RunResult, run_with};
+}
+mod trace {
+    pub use milena_world::{Data, Event, digest, digest_of, mix};
+}
+mod world {
+    pub use milena_world::{Random, World};
+}

@@ -95,7 +95,7 @@ async fn settles(
         };
         if world.now() + TIMEOUT / 2 >= deadline {
             // the delays of `buggify!` sites can be longer than the plan's commit timeout, so that no rebalance ends
-            world.lock().marks.stop_buggify();
+            world.stop_buggify();
         }
         if world.now() >= deadline {
             return Err(format!(

@@ -50,9 +50,7 @@ impl Subscriber for EventLogger {
         };
         let target = event.metadata().target().to_owned();
         // nodes log while they run, and the world is not locked then
-        let mut state = self.world.lock();
-        let node = state.turn_of;
-        state.annotate(node, level, || (format!("{}{}", text.message, text.fields), Data::Logged(target)));
+        self.world.annotate(level, || (format!("{}{}", text.message, text.fields), Data::Logged(target)));
     }
 
     fn enter(&self, _: &Id) {}

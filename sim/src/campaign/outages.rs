@@ -9,11 +9,11 @@ use milena_types::NodeId;
 
 use super::{Cluster, RunContext};
 use crate::fault::impact::RETRANSMISSION;
-use crate::hook::{DELAYING, HEARTBEAT_LEFT_OUT};
 use crate::oracle::core::{Broken, core, must_take_records};
 use crate::oracle::disruptions::Scope;
 use crate::oracle::{Observation, OfVoter};
 use crate::plan::Topic;
+use crate::probes::{DELAYING, HEARTBEAT_LEFT_OUT};
 use crate::workload::{GROUPS_TOPIC, PlanPartition, transaction};
 
 /// How often the nodes are looked at.
@@ -69,7 +69,7 @@ impl Sample {
         let links = all.clone().flat_map(|from| all.clone().map(move |to| (from, to)));
         let cut =
             links.filter(|(from, to)| world.is_blocked(&members[*from].node, &members[*to].node)).collect();
-        let fired = |site: &str| world.lock().marks.fired(site);
+        let fired = |site: &str| world.times_fired(site);
         let (lost_heartbeats, delays) = (fired(HEARTBEAT_LEFT_OUT), DELAYING.map(fired).iter().sum());
         Sample { nodes: members.iter().map(state).collect(), cut, lost_heartbeats, delays }
     }

@@ -17,6 +17,7 @@ use crate::fault::{Damage, DataLoss, Fault};
 use crate::oracle::core::{Broken, core, must_take_records};
 use crate::oracle::{Judge, Observation};
 use crate::plan::{Last, Plan, ReaderKind};
+use crate::probes::HEARTBEAT_LEFT_OUT;
 use crate::workload::{
     COMPACTED, PlanPartition, client, create_topics, epoch_of_first, have_equal_ends, probe, produce, read,
     read_all, read_back, read_lives, replicas, report_epochs, report_files, retention_ms, show_configs,
@@ -69,7 +70,7 @@ pub(super) async fn run_phases(world: World, plan: Plan, judge: Judge) {
     world.sleep_until(plan.safety() + Duration::from_millis(1)).await;
     world.note("heal", "");
     cluster.heal();
-    world.lock().marks.heal();
+    world.stop_site(HEARTBEAT_LEFT_OUT);
     context.progress.end_producers();
     if plan.nodes > 1 {
         tell_when_settled(&context, &plan);

@@ -124,7 +124,7 @@ impl Reader {
         let vote = candidate.filter(|_| answer.vote_granted);
         self.says(node, &sent.from, Ballot { epoch: LeaderEpoch(answer.leader_epoch), vote });
         if vote.is_some() {
-            self.world.lock().marks.reached(VOTE, sent.from.index());
+            self.world.announce_mark(VOTE, &sent.from);
         }
         Some(())
     }

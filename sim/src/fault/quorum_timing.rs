@@ -8,9 +8,9 @@ use milena_runtime::select;
 use super::{Chance, DataLoss, Family, Kind};
 use crate::campaign::Cluster;
 use crate::control_plane::VOTE;
-use crate::hook::{TRUNCATION, VOTERS_CHANGE};
 use crate::node::Node;
 use crate::plan::Args;
+use crate::probes::{TRUNCATION, VOTERS_CHANGE};
 
 /// The kind.
 const NAME: &str = "quorum-timing";

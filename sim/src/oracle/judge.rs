@@ -98,7 +98,7 @@ impl Judge {
 
     /// Takes an observation made on `node`.
     pub fn observe(&self, node: &Node, seen: &Observation) {
-        self.world.lock().note(node.index(), "op", &[seen.digest()], || seen.to_string());
+        node.note("op", seen.digest(), || seen.to_string());
         let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
         counts.count(seen);
         let broken = self.with(|state| state.take_in(seen, &mut counts));

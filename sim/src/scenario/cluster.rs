@@ -143,7 +143,7 @@ impl ScenarioCluster {
 
     /// Notes what clients do.
     pub fn event_log(&self) -> EventLog {
-        EventLog(self.world.clone())
+        EventLog
     }
 
     /// As [`EventLog::note`].
@@ -202,12 +202,12 @@ impl ScenarioCluster {
 
 /// Notes what clients do, for readers of the run.
 #[derive(Clone)]
-pub(super) struct EventLog(World);
+pub(super) struct EventLog;
 
 impl EventLog {
     /// Notes an operation of a client or its result, in the same words as workloads, which views of a run rely on.
     pub fn note(&self, client: &Node, text: &str) {
-        self.0.lock().note(client.index(), "op", &[digest(text.as_bytes())], || text.to_owned());
+        client.note("op", digest(text.as_bytes()), || text.to_owned());
     }
 }
 

@@ -26,7 +26,7 @@ const FILES: &[(&str, &str)] = &[
 
 pub(super) fn trail(cluster: &ScenarioCluster, record: &str) -> Output {
     let (at, offset) = record.split_once('@').expect("checked when it was read");
-    let view = View::of(&cluster.world.lock().trace.so_far());
+    let view = View::of(&cluster.world.events_so_far());
     let offset: i64 = offset.parse().expect("checked when it was read");
     let is_it = |index: &usize| {
         let moment = &view.moments[*index];

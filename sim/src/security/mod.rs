@@ -86,7 +86,7 @@ pub async fn run_phases(world: World) -> Counts {
         faults += inject_faults(&nodes, Duration::from_secs(4)).await;
     }
     nodes.heal();
-    world.lock().marks.stop_buggify();
+    world.stop_buggify();
     until_brokers_serve(&nodes).await;
     history.with_now(|history| history.phase = Phase::Settling);
     until_permitted_work_is_done(&context).await;

@@ -70,7 +70,7 @@ pub async fn run_phases(world: World) -> Counts {
     }
     nodes.heal();
     // some sites delay every few writes by half a second, and a transaction that is always late never commits
-    world.lock().marks.stop_buggify();
+    world.stop_buggify();
     for task in tasks {
         task.join().await;
     }

@@ -19,21 +19,12 @@ const FIRES: Ratio = Ratio::new(1, 4);
 /// The share of expensive checks that run.
 const EXPENSIVE: Ratio = Ratio::new(1, 20);
 
-/// The site that is a fault. With a short session, lost heartbeats move coordinators faster than a group rebalances.
-pub(crate) const HEARTBEAT_LEFT_OUT: &str = "heartbeat: one is left out";
-/// The sites that cost a client up to half a second: for a retry, or for a follower's next fetch.
-pub(crate) const DELAYING: [&str; 2] =
-    ["produce: no time to wait", "fetcher: the next request does not wait for the disk"];
-/// The mark of a leader that appends a new set of voters.
-pub(crate) const VOTERS_CHANGE: &str = "quorum: the voter set changes";
-/// The mark of a follower that truncates its metadata log.
-pub(crate) const TRUNCATION: &str = "quorum: a follower truncated records that its leader does not have";
-
 /// The marks and sites reached so far.
 pub(crate) struct Marks {
     seed: u64,
     buggify: bool,
-    is_healed: bool,
+    /// The sites that no longer fire.
+    stopped: Vec<&'static str>,
     passed: BTreeMap<&'static str, u64>,
     sites: BTreeMap<&'static str, Site>,
     /// The faults that wait for a mark. Each learns the node that reached it.
@@ -48,35 +39,26 @@ struct Site {
 
 impl Marks {
     pub(crate) fn new(seed: u64, buggify: bool) -> Marks {
-        let (passed, sites, waiting) = Default::default();
-        Marks { seed, buggify, is_healed: false, passed, sites, waiting }
+        Marks {
+            seed,
+            buggify,
+            stopped: Vec::new(),
+            passed: BTreeMap::new(),
+            sites: BTreeMap::new(),
+            waiting: Vec::new(),
+        }
     }
 
     /// Tells those that wait for the mark `name` that `node` has reached it.
-    pub(crate) fn reached(&mut self, name: &str, node: usize) {
+    fn reached(&mut self, name: &str, node: usize) {
         for (_, waiter) in self.waiting.extract_if(.., |(awaited, _)| *awaited == name) {
             // it may have stopped waiting
             let _ = waiter.send(node);
         }
     }
 
-    /// How often the site `name` has fired.
-    pub(crate) fn fired(&self, name: &str) -> u64 {
-        self.sites.get(name).map_or(0, |site| site.fired)
-    }
-
-    /// From now on the site that is a fault does not fire.
-    pub(crate) fn heal(&mut self) {
-        self.is_healed = true;
-    }
-
-    /// From now on no site fires.
-    pub(crate) fn stop_buggify(&mut self) {
-        self.buggify = false;
-    }
-
     fn fires(&mut self, name: &'static str) -> bool {
-        if !self.buggify || (self.is_healed && name == HEARTBEAT_LEFT_OUT) {
+        if !self.buggify || self.stopped.contains(&name) {
             return false;
         }
         let seed = self.seed;
@@ -98,10 +80,31 @@ impl Marks {
 
 impl World {
     /// Waits until a node reaches the mark `name`, and returns that node before virtual time goes on.
-    pub(crate) async fn next_mark(&self, name: &'static str) -> Node {
+    pub async fn next_mark(&self, name: &'static str) -> Node {
         let (waiter, reached) = oneshot::channel();
         self.lock().marks.waiting.push((name, waiter));
         Node::new(self.clone(), reached.await.expect("the world keeps the sender until it is used"))
+    }
+
+    /// Tells those that wait for the mark `name` that `node` has reached it. For events that are seen from outside
+    /// the node, such as a frame on the network.
+    pub fn announce_mark(&self, name: &str, node: &Node) {
+        self.lock().marks.reached(name, node.index());
+    }
+
+    /// How often the `buggify!` site `name` has fired.
+    pub fn times_fired(&self, name: &str) -> u64 {
+        self.lock().marks.sites.get(name).map_or(0, |site| site.fired)
+    }
+
+    /// From now on the `buggify!` site `name` does not fire.
+    pub fn stop_site(&self, name: &'static str) {
+        self.lock().marks.stopped.push(name);
+    }
+
+    /// From now on no `buggify!` site fires.
+    pub fn stop_buggify(&self) {
+        self.lock().marks.buggify = false;
     }
 }
 
@@ -138,22 +141,4 @@ pub(crate) fn install(world: &World) {
 /// Disconnects this thread's probes.
 pub(crate) fn remove() {
     milena_probe::install(None);
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn sites_and_marks_that_are_named_here_exist() {
-        for (name, source) in [
-            (HEARTBEAT_LEFT_OUT, include_str!("../../src/server/broker/src/lifecycle.rs")),
-            (DELAYING[0], include_str!("../../src/server/broker/src/handler/produce.rs")),
-            (DELAYING[1], include_str!("../../src/server/broker/src/replication/fetcher.rs")),
-            (VOTERS_CHANGE, include_str!("../../src/rules/quorum/src/change.rs")),
-            (TRUNCATION, include_str!("../../src/rules/quorum/src/fetch/take.rs")),
-        ] {
-            assert!(source.contains(&format!("!(\"{name}\")")), "{name}");
-        }
-    }
 }

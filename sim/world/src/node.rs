@@ -167,7 +167,8 @@ impl Node {
         Node { world, index }
     }
 
-    pub(crate) fn index(&self) -> usize {
+    /// Its number in the world. Nodes are numbered in the order of their creation.
+    pub fn index(&self) -> usize {
         self.index
     }
 
@@ -176,19 +177,24 @@ impl Node {
         self.world.lock().nodes[self.index].name.to_string()
     }
 
+    /// Notes an event of this node in the trace. `digest` must cover everything in `detail`.
+    pub fn note(&self, kind: &'static str, digest: u64, detail: impl FnOnce() -> String) {
+        self.world.lock().note(self.index, kind, &[digest], detail);
+    }
+
     /// Whether a process runs on it, paused or not.
     pub fn is_up(&self) -> bool {
         self.world.lock().nodes[self.index].up
     }
 
     /// Whether it answers nothing, not even with a refusal: its process is paused, or it has no power.
-    pub(crate) fn is_silent(&self) -> bool {
+    pub fn is_silent(&self) -> bool {
         let node = &self.world.lock().nodes[self.index];
         node.paused || !node.powered
     }
 
     /// How often its machine was turned on.
-    pub(crate) fn power_cycles(&self) -> u64 {
+    pub fn power_cycles(&self) -> u64 {
         self.world.lock().nodes[self.index].machine
     }
 

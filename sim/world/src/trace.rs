@@ -268,12 +268,12 @@ impl Trace {
 }
 
 /// Adds `word` to `hash`.
-pub(crate) fn mix(hash: u64, word: u64) -> u64 {
+pub fn mix(hash: u64, word: u64) -> u64 {
     (hash ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(29)
 }
 
 /// A digest of `bytes`.
-pub(crate) fn digest(bytes: &[u8]) -> u64 {
+pub fn digest(bytes: &[u8]) -> u64 {
     let mut hash = bytes.len() as u64;
     let mut words = bytes.chunks_exact(8);
     for word in &mut words {
@@ -285,7 +285,7 @@ pub(crate) fn digest(bytes: &[u8]) -> u64 {
 }
 
 /// The [`digest`] of the text of `reported`, without building a string.
-pub(crate) fn digest_of(reported: impl Display) -> u64 {
+pub fn digest_of(reported: impl Display) -> u64 {
     struct Sum(u64);
     impl fmt::Write for Sum {
         fn write_str(&mut self, text: &str) -> fmt::Result {

@@ -13,7 +13,7 @@ use crate::hook::Marks;
 use crate::net::Net;
 use crate::node::{Node, NodeState};
 use crate::run::{Failure, Options};
-use crate::trace::{Data, Trace, digest, digest_of};
+use crate::trace::{Data, Event, Trace, digest, digest_of};
 
 /// The index of the driver among the nodes. It runs tasks, has no machine and never dies.
 pub(crate) const DRIVER: usize = 0;
@@ -122,6 +122,24 @@ impl World {
         self.lock().note(DRIVER, kind, &[digest_of(&detail)], || detail.to_string());
     }
 
+    /// Adds an annotation to the list of events, on the node whose task runs. It is not part of the hash.
+    pub fn annotate(&self, kind: &'static str, reported: impl FnOnce() -> (String, Data)) {
+        let state = &mut *self.lock();
+        if !state.over {
+            state.trace.annotate(now_ns(), &state.nodes[state.turn_of].name, kind, reported);
+        }
+    }
+
+    /// The events recorded so far.
+    pub fn events_so_far(&self) -> Vec<Event> {
+        self.lock().trace.so_far()
+    }
+
+    /// A number that is unique in this run.
+    pub fn serial(&self) -> u64 {
+        self.lock().serial()
+    }
+
     /// What happened to all disks.
     pub fn disk_stats(&self) -> DiskStats {
         self.lock().disk_stats()
@@ -149,18 +167,6 @@ impl State {
             if let Some(driver) = self.driver.take() {
                 driver.wake();
             }
-        }
-    }
-
-    /// Adds an annotation to the list of events, on the node whose task runs.
-    pub(crate) fn annotate(
-        &mut self,
-        node: usize,
-        kind: &'static str,
-        reported: impl FnOnce() -> (String, Data),
-    ) {
-        if !self.over {
-            self.trace.annotate(now_ns(), &self.nodes[node].name, kind, reported);
         }
     }
 

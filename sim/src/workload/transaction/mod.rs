@@ -60,7 +60,7 @@ impl Actor {
 
     pub(crate) fn on(context: &RunContext, runtime: &Runtime, machine: Node) -> Actor {
         let client = client(context, runtime, "transactions", REQUEST);
-        let number = context.cluster.world.lock().serial() * KEYS;
+        let number = context.cluster.world.serial() * KEYS;
         Actor { context: context.clone(), runtime: runtime.clone(), client, machine, number }
     }
 

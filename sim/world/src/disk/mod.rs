@@ -113,7 +113,7 @@ impl DiskControl {
     }
 
     /// Counts an event that the disk itself does not notice.
-    pub(crate) fn count(&self, count: impl FnOnce(&mut DiskStats)) {
+    pub fn count(&self, count: impl FnOnce(&mut DiskStats)) {
         count(&mut self.world.lock().volume_made(self.node, &self.path).stats);
     }
 
@@ -178,7 +178,7 @@ impl DiskControl {
     }
 
     /// Waits until names in the root became durable by more syncs than `seen`. Returns how many more.
-    pub(crate) async fn root_synced(&self, seen: u64) -> u64 {
+    pub async fn root_synced(&self, seen: u64) -> u64 {
         poll_fn(|cx| {
             let mut state = self.world.lock();
             let volume = state.volume_made(self.node, &self.path);
@@ -192,12 +192,12 @@ impl DiskControl {
     }
 
     /// Whether `fault` still waits for an operation.
-    pub(crate) fn holds(&self, fault: &DiskFault) -> bool {
+    pub fn holds(&self, fault: &DiskFault) -> bool {
         self.look(|volume| volume.faults.holds(fault))
     }
 
     /// Waits until this many more operations `op` began.
-    pub(crate) async fn operated(&self, op: DiskOp, times: u64) {
+    pub async fn operated(&self, op: DiskOp, times: u64) {
         let mut goal = None;
         poll_fn(|cx| {
             let mut state = self.world.lock();

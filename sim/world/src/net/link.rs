@@ -113,7 +113,7 @@ impl World {
     }
 
     /// Whether nothing passes from `from` to `to`.
-    pub(crate) fn is_blocked(&self, from: &Node, to: &Node) -> bool {
+    pub fn is_blocked(&self, from: &Node, to: &Node) -> bool {
         self.lock().net.links.get(&(from.index(), to.index())).is_some_and(|link| link.blocked)
     }
 

@@ -16,7 +16,7 @@ use std::time::Duration;
 pub use link::Link;
 use listen::Listening;
 use stream::Conn;
-pub(crate) use tap::Frame;
+pub use tap::Frame;
 
 use crate::entropy::Ratio;
 use crate::executor::nanos;

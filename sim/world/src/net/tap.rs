@@ -6,24 +6,26 @@ use std::future::poll_fn;
 use std::task::{Poll, Waker};
 
 use bytes::{Buf, Bytes};
-use milena_wire::frame::LENGTH_BYTES;
 
 use crate::node::Node;
 use crate::world::{State, World};
 
+/// A frame begins with its length, as a big-endian `u32`.
+const LENGTH_BYTES: usize = size_of::<u32>();
+
 /// A request or a response.
 #[derive(Clone)]
-pub(crate) struct Frame {
+pub struct Frame {
     /// The number of its connection.
-    pub(crate) connection: u64,
+    pub connection: u64,
     /// The machine that sent it.
-    pub(crate) from: Node,
+    pub from: Node,
     /// The machine that it was sent to.
-    pub(crate) to: Node,
+    pub to: Node,
     /// Whether the sender has opened the connection.
-    pub(crate) is_request: bool,
+    pub is_request: bool,
     /// Its bytes after the length.
-    pub(crate) bytes: Bytes,
+    pub bytes: Bytes,
 }
 
 #[derive(Default)]
@@ -54,12 +56,12 @@ impl State {
 
 impl World {
     /// Taps the connections to `port` of all machines. None of them may exist yet.
-    pub(crate) fn tap(&self, port: u16) {
+    pub fn tap(&self, port: u16) {
         self.lock().net.tap.port = Some(port);
     }
 
     /// The next frame on a tapped connection.
-    pub(crate) async fn next_frame(&self) -> Frame {
+    pub async fn next_frame(&self) -> Frame {
         let (connection, side, machines, bytes) = poll_fn(|cx| {
             let tap = &mut self.lock().net.tap;
             let next = tap.frames.pop_front();

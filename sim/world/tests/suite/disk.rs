@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use milena_runtime::{Disk, File, Open, Runtime, Space};
-use milena_sim::{DiskEffect, DiskFault, DiskOp, DiskStats, Node, Ratio, World, run};
+use milena_world::{DiskEffect, DiskFault, DiskOp, DiskStats, Node, Ratio, World, run};
 
 const LIMIT: Duration = Duration::from_secs(600);
 const EIO: Option<i32> = Some(5);

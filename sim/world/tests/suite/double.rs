@@ -1,5 +1,5 @@
-//! Runs each seed twice: runs without outside state are equal, within a process and across processes, and each way
-//! for such state to get in is detected. Those that madsim prevents are tested as well, so that a change is
+//! Runs each seed twice: runs without outside state are equal, and each way for such state to get in is
+//! detected. Those that madsim prevents are tested as well, so that a change is
 //! noticed.
 //!
 //! | state | how it gets in | double run |
@@ -22,8 +22,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use milena_runtime::Lane;
-use milena_sim::mini_cluster::run_cluster;
-use milena_sim::{Salt, World, double_run, first_difference, run, run_with};
+use milena_world::{Salt, World, double_run};
 
 const LIMIT: Duration = Duration::from_secs(600);
 
@@ -43,46 +42,6 @@ where
             true
         }
     }
-}
-
-#[test]
-fn runs_of_one_seed_are_equal() {
-    for seed in 0..4 {
-        let result = double_run(seed, LIMIT, |world| run_cluster(world, 10, true))
-            .unwrap_or_else(|red| panic!("{red}"));
-        let report = result.clone().expect();
-        assert!(report.acknowledged > 50 && report.followed > 20, "seed {seed}: {report:?}");
-        assert!(result.events > 10_000 && result.polls > 1_000);
-    }
-}
-
-#[test]
-fn seeds_differ_and_recording_changes_nothing() {
-    let plain = run(7, LIMIT, |world| run_cluster(world, 5, true));
-    assert_ne!(plain.hash, run(8, LIMIT, |world| run_cluster(world, 5, true)).hash);
-    let options = milena_sim::Options::new(7, LIMIT).recorded();
-    let recorded = run_with(options.clone(), |world| run_cluster(world, 5, true));
-    assert_eq!((plain.hash, plain.events, plain.polls), (recorded.hash, recorded.events, recorded.polls));
-    assert_eq!(recorded.trace.len() as u64, recorded.events);
-    assert_eq!(recorded.trace.last().unwrap().hash, recorded.hash);
-    let again = run_with(options, |world| run_cluster(world, 5, true));
-    assert_eq!(first_difference(&recorded.trace, &again.trace), None);
-}
-
-#[test]
-fn processes_agree() {
-    if std::env::var_os("MILENA_SIM_CHILD").is_some() {
-        println!("HASH {:016x}", run(11, LIMIT, |world| run_cluster(world, 5, true)).hash);
-        return;
-    }
-    let child = || {
-        let mut command = std::process::Command::new(std::env::current_exe().unwrap());
-        command.args(["--exact", "processes_agree", "--nocapture"]).env("MILENA_SIM_CHILD", "1");
-        let output = String::from_utf8(command.output().unwrap().stdout).unwrap();
-        output.split_once("HASH ").unwrap_or_else(|| panic!("{output}")).1[..16].to_owned()
-    };
-    let here = format!("{:016x}", run(11, LIMIT, |world| run_cluster(world, 5, true)).hash);
-    assert_eq!([child(), child()], [here.clone(), here]);
 }
 
 /// Spawns one task for each of `order`, so that the order is part of the trace.

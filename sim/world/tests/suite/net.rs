@@ -7,8 +7,7 @@ use std::time::Duration;
 
 use milena_runtime::io::{AsyncReadExt, AsyncWriteExt};
 use milena_runtime::{Connection, Lane, Open, Runtime};
-use milena_sim::net::WINDOW;
-use milena_sim::{Node, Ratio, Start, World, run, start};
+use milena_world::{Node, Ratio, Start, WINDOW, World, run, start};
 
 const LIMIT: Duration = Duration::from_secs(10_000);
 const SECOND: Duration = Duration::from_secs(1);

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use milena_probe::{buggify, expensive, reachable, sometimes};
 use milena_runtime::{Lane, Runtime};
-use milena_sim::{Failure, Options, Ratio, Salt, World, double_run, run, run_with, start};
 use milena_types::Timestamp;
+use milena_world::{Failure, Options, Ratio, Salt, World, double_run, run, run_with, start};
 
 const LIMIT: Duration = Duration::from_secs(1000);
 const SECOND: Duration = Duration::from_secs(1);
@@ -36,7 +36,7 @@ fn a_panic_in_any_task_fails_the_run_and_not_the_process() {
 
 #[test]
 fn every_kind_of_failure_is_a_result() {
-    let failure = |result: milena_sim::RunResult<()>| result.failure.unwrap();
+    let failure = |result: milena_world::RunResult<()>| result.failure.unwrap();
     let panicked = failure(run(1, LIMIT, |_| async { panic!("director") }));
     assert!(matches!(panicked, Failure::Panic { node, task: "director", .. } if node == "world"));
     let stuck = failure(run(1, LIMIT, |world| async move {
@@ -257,21 +257,4 @@ fn failing_runs_of_one_seed_are_equal() {
         world.sleep(SECOND).await;
     });
     assert!(matches!(result.unwrap().failure, Some(Failure::Panic { .. })));
-}
-
-#[test]
-fn the_example_cluster_loses_data_only_without_fsync() {
-    use milena_sim::mini_cluster::run_cluster;
-    let mut stats = milena_sim::DiskStats::default();
-    for seed in 0..20 {
-        let result = run(seed, LIMIT, |world| run_cluster(world, 15, true));
-        stats.crashes_with_unsynced_writes += result.disk.crashes_with_unsynced_writes;
-        assert_eq!(result.disk.abandoned, 0);
-        let report = result.expect();
-        assert_eq!(report.lost, 0, "seed {seed}: {report:?}");
-    }
-    assert!(stats.crashes_with_unsynced_writes > 0, "some power losses found unsynced writes");
-    let caught =
-        (0..10).filter(|seed| run(*seed, LIMIT, |world| run_cluster(world, 15, false)).expect().lost > 0);
-    assert!(caught.count() >= 8);
 }

@@ -1,0 +1,6 @@
+//! Tests of the simulated world, through its public API.
+
+mod disk;
+mod double;
+mod net;
+mod world;
