@@ -185,7 +185,7 @@ impl MessageVisitor for Compare {
             for round in 0..self.rounds {
                 let seed =
                     round << 32 ^ (key.code() as u64) << 16 ^ (version as u64) << 1 ^ u64::from(is_request);
-                let mut random = Random(seed);
+                let mut random = Random::new(seed);
                 let mut bytes = random_bytes(&mut random, &definition, version);
                 // one third of the inputs is valid, with unknown tags
                 let is_valid = round % 3 == 0;

@@ -1,6 +1,11 @@
 //! Random streams, each derived by name from the run's seed, so that an additional draw in one does not change the
 //! others. No other randomness may be used, and no floating point.
 
+use milena_machine::{Choose, SplitMix64};
+use rand::distr::Distribution;
+use rand::rngs::Xoshiro256PlusPlus;
+use rand::{Rng, SeedableRng};
+
 /// What a stream decides. The streams of nodes add the node's name.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Salt {
@@ -83,32 +88,31 @@ impl Ratio {
     }
 }
 
-/// A stream of random numbers: xoshiro256++, seeded by splitmix64. It is implemented here so that saved seeds do
-/// not depend on a library's choice of algorithm.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Stream {
-    state: [u64; 4],
+impl Distribution<bool> for Ratio {
+    /// Nothing is drawn if the result is certain.
+    fn sample<R: Rng + ?Sized>(&self, random: &mut R) -> bool {
+        match self.numerator {
+            0 => false,
+            n if n >= self.denominator => true,
+            n => random.below(u64::from(self.denominator)) < u64::from(n),
+        }
+    }
 }
+
+/// A stream of random numbers. Its generator is one of those whose numbers `rand` promises to keep, and it offers
+/// only the choices of [`Choose`], so that saved seeds keep their runs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Stream(Xoshiro256PlusPlus);
 
 impl Stream {
     /// The stream `salt` of the run `root`; `of` names one of several of a kind.
     pub fn new(root: u64, salt: Salt, of: &str) -> Stream {
-        let mut seed = derive(root, salt.name(), of);
-        Stream { state: std::array::from_fn(|_| split_mix(&mut seed)) }
+        Stream(Xoshiro256PlusPlus::seed_from_u64(derive(root, salt.name(), of)))
     }
 
     /// 64 random bits.
     pub fn next_u64(&mut self) -> u64 {
-        let s = &mut self.state;
-        let drawn = s[0].wrapping_add(s[3]).rotate_left(23).wrapping_add(s[0]);
-        let t = s[1] << 17;
-        s[2] ^= s[0];
-        s[3] ^= s[1];
-        s[1] ^= s[2];
-        s[0] ^= s[3];
-        s[2] ^= t;
-        s[3] = s[3].rotate_left(45);
-        drawn
+        self.0.next_u64()
     }
 
     /// A number below `bound`.
@@ -116,45 +120,27 @@ impl Stream {
     /// # Panics
     /// When `bound` is zero.
     pub fn below(&mut self, bound: u64) -> u64 {
-        assert!(bound > 0, "a random number below zero was asked for");
-        ((u128::from(self.next_u64()) * u128::from(bound)) >> 64) as u64
+        self.0.below(bound)
     }
 
     /// A number from `low` to `high`, both included.
     pub fn between(&mut self, low: u64, high: u64) -> u64 {
-        assert!(low <= high, "an empty range of random numbers was asked for");
-        match (high - low).checked_add(1) {
-            Some(width) => low + self.below(width),
-            None => self.next_u64(),
-        }
+        self.0.between(low, high)
     }
 
     /// True with probability `ratio`. Nothing is drawn if the result is certain.
     pub fn chance(&mut self, ratio: Ratio) -> bool {
-        match ratio.numerator {
-            0 => false,
-            n if n >= ratio.denominator => true,
-            n => self.below(u64::from(ratio.denominator)) < u64::from(n),
-        }
+        ratio.sample(&mut self.0)
     }
 }
 
 /// The seed of the stream `salt`/`of` under `root`.
 pub(crate) fn derive(root: u64, salt: &str, of: &str) -> u64 {
-    let mut state = root;
-    let mut seed = split_mix(&mut state);
+    let mut seed = SplitMix64::new(root).next_u64();
     for byte in salt.bytes().chain([0]).chain(of.bytes()) {
         seed = (seed ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3);
     }
-    split_mix(&mut seed)
-}
-
-fn split_mix(state: &mut u64) -> u64 {
-    *state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    let mut z = *state;
-    z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    z ^ (z >> 31)
+    SplitMix64::new(seed).next_u64()
 }
 
 #[cfg(test)]
@@ -168,6 +154,13 @@ mod tests {
         assert_ne!(first(Salt::Disk, "a"), first(Salt::Disk, "b"));
         assert_ne!(first(Salt::Disk, "a"), first(Salt::Network, "a"));
         assert_ne!(Stream::new(8, Salt::Disk, "a").next_u64(), first(Salt::Disk, "a"));
+    }
+
+    #[test]
+    fn an_update_of_rand_does_not_change_saved_seeds() {
+        let mut stream = Stream::new(7, Salt::Disk, "a");
+        let drawn = [stream.next_u64(), stream.next_u64(), stream.next_u64()];
+        assert_eq!(drawn, [637535916747783823, 8923856099783916816, 4552521369964074926]);
     }
 
     #[test]

@@ -6,11 +6,14 @@
 
 mod backoff;
 mod budget;
+mod random;
 
 use milena_types::{Instant, Timestamp};
 
 pub use backoff::exponential_backoff;
 pub use budget::Budget;
+pub use rand::Rng;
+pub use random::{Choose, SplitMix64, mix_bits};
 
 /// A log message for operators about an event in the cluster and its cause.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -6,6 +6,7 @@
 
 mod clock;
 mod disk;
+mod entropy;
 mod network;
 mod off_lane;
 mod shared;
@@ -22,6 +23,7 @@ use milena_types::Instant;
 
 pub use clock::Clock;
 pub use disk::{Disk, Entry, EntryKind, File, Open, Space, Storage};
+pub use entropy::Entropy;
 pub use milena_types::{AllowList, ForbiddenPath, PathRules, SecurityProtocol};
 pub use network::{Connection, ConnectionSecurity, Listener, Network, ReadHalf, WriteHalf};
 pub use off_lane::{OffLane, Slot};
@@ -44,12 +46,6 @@ pub mod sync {
 pub mod io {
     pub use std::io::{Error, ErrorKind, Result};
     pub use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
-}
-
-/// A source of random bits: the system in production, a seed in `sim`.
-pub trait Entropy: Send + Sync + 'static {
-    /// 64 random bits.
-    fn next_u64(&self) -> u64;
 }
 
 /// Access to the outside world. Cheap to clone.
@@ -129,8 +125,7 @@ impl Runtime {
 
     /// A random number below `bound`, which must not be 0.
     pub fn random_below(&self, bound: u64) -> u64 {
-        assert!(bound > 0, "`bound` must not be 0");
-        ((u128::from(self.entropy.next_u64()) * u128::from(bound)) >> 64) as u64
+        self.entropy.below(bound)
     }
 }
 

@@ -108,7 +108,7 @@ impl MessageVisitor for FalseLengths {
         let definition = self.definitions.remove(M::NAME).expect("every message has a definition");
         for version in M::VERSIONS {
             for seed in 0..4 {
-                let mut random = Random(seed << 32 | (version as u64) << 16 | M::NAME.len() as u64);
+                let mut random = Random::new(seed << 32 | (version as u64) << 16 | M::NAME.len() as u64);
                 let whole = random_bytes(&mut random, &definition, version);
                 for at in 0..whole.len().min(200) {
                     let bomb = BOMBS[random.below(BOMBS.len())];
@@ -153,7 +153,7 @@ impl MessageVisitor for Expensive {
         let definition = self.definitions.remove(M::NAME).expect("every message has a definition");
         for version in M::VERSIONS {
             for seed in 0..6 {
-                let mut random = Random(seed << 32 | (version as u64) << 16 | M::NAME.len() as u64);
+                let mut random = Random::new(seed << 32 | (version as u64) << 16 | M::NAME.len() as u64);
                 let bytes = expensive_bytes(&mut random, &definition, version);
                 let (peak, accepted) = decoding::<M>(&bytes, version);
                 assert!(accepted, "{} version {version}: no valid message is too dear", M::NAME);

@@ -27,7 +27,7 @@ impl MessageVisitor for RoundTrips {
         self.messages += 1;
         for version in M::VERSIONS {
             for seed in 0..SEEDS {
-                let mut random = Random(seed << 32 | (version as u64) << 16 | self.messages as u64);
+                let mut random = Random::new(seed << 32 | (version as u64) << 16 | self.messages as u64);
                 let bytes = Bytes::from(random_bytes(&mut random, &definition, version));
                 let message: M = decode(bytes.clone(), version)
                     .unwrap_or_else(|error| panic!("{error}\nversion {version}, seed {seed}: {bytes:?}"));
@@ -70,7 +70,7 @@ impl MessageVisitor for Mutations {
         let definition = self.definitions.remove(M::NAME).expect("every message has a definition");
         for version in M::VERSIONS {
             for seed in 0..200 {
-                let mut random = Random(seed << 40 ^ (version as u64) << 20 ^ M::NAME.len() as u64);
+                let mut random = Random::new(seed << 40 ^ (version as u64) << 20 ^ M::NAME.len() as u64);
                 let mut bytes = random_bytes(&mut random, &definition, version);
                 mutate(&mut random, &mut bytes);
                 self.decode_twice::<M>(Bytes::from(bytes), version);

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use milena_machine::{Choose, SplitMix64};
 use milena_probe::always;
 use milena_types::{ErrorCode, NodeId};
 
@@ -21,29 +22,6 @@ pub(crate) struct Usable {
 impl Usable {
     pub(crate) fn of(broker: &Broker) -> Usable {
         Usable { id: broker.id, rack: broker.rack.clone(), fenced: broker.fenced }
-    }
-}
-
-/// A small random number generator (splitmix64): the same seed gives the same placement everywhere.
-struct Random(u64);
-
-impl Random {
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        mixed ^ (mixed >> 31)
-    }
-
-    fn below(&mut self, bound: usize) -> usize {
-        always!(bound > 0);
-        ((u128::from(self.next()) * bound as u128) >> 64) as usize
-    }
-
-    fn shuffle<T>(&mut self, items: &mut [T]) {
-        for last in (1..items.len()).rev() {
-            items.swap(last, self.below(last + 1));
-        }
     }
 }
 
@@ -91,7 +69,7 @@ impl Rack {
 
 /// The racks, which take turns.
 struct Racks {
-    random: Random,
+    random: SplitMix64,
     racks: Vec<Rack>,
     unfenced: usize,
     offset: usize,
@@ -103,7 +81,7 @@ struct Racks {
 
 impl Racks {
     fn new(brokers: &[Usable], seed: u64) -> Racks {
-        let mut random = Random(seed);
+        let mut random = SplitMix64::new(seed);
         let mut by_rack: BTreeMap<&Option<String>, Rack> = BTreeMap::new();
         for broker in brokers {
             let rack = by_rack.entry(&broker.rack).or_default();
@@ -113,10 +91,10 @@ impl Racks {
         let mut racks: Vec<Rack> = by_rack.into_values().collect();
         for ring in racks.iter_mut().flat_map(|rack| [&mut rack.fenced, &mut rack.unfenced]) {
             if !ring.brokers.is_empty() {
-                ring.offset = random.below(ring.brokers.len());
+                ring.offset = random.index(ring.brokers.len());
             }
         }
-        let offset = random.below(racks.len().max(1));
+        let offset = random.index(racks.len().max(1));
         let unfenced = brokers.iter().filter(|broker| !broker.fenced).count();
         Racks { random, racks, unfenced, offset, round: 0, shuffled_at: 0 }
     }

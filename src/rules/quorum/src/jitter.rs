@@ -3,22 +3,20 @@
 
 use std::time::Duration;
 
-/// A splitmix64 generator.
+use milena_machine::{Rng, SplitMix64};
+
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Jitter(u64);
+pub(crate) struct Jitter(SplitMix64);
 
 impl Jitter {
     pub(crate) fn new(seed: u64) -> Jitter {
-        Jitter(seed)
+        Jitter(SplitMix64::new(seed))
     }
 
     /// A number below `bound`, which must not be 0.
     pub(crate) fn below(&mut self, bound: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        (mixed ^ (mixed >> 31)) % bound.max(1)
+        // A remainder, unlike `Choose::below`: the elections of saved seeds depend on it.
+        self.0.next_u64() % bound.max(1)
     }
 
     /// A wait between `base` and twice `base`, so that voters whose waits start together do not end them

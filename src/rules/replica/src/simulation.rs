@@ -11,7 +11,7 @@ mod random_tests;
 
 use std::time::Duration;
 
-use milena_machine::Now;
+use milena_machine::{Now, Rng, SplitMix64};
 use milena_types::{Instant, NodeId, Timestamp};
 
 use controller::Controller;
@@ -24,19 +24,12 @@ const MIN_ISR: usize = 2;
 const LAG_MAX: Duration = Duration::from_secs(10);
 const NODES: std::ops::RangeInclusive<i32> = 1..=3;
 
-/// A splitmix64 generator: the same seed gives the same run.
-struct Random(u64);
+/// The same seed gives the same run.
+struct Random(SplitMix64);
 
 impl Random {
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        mixed ^ (mixed >> 31)
-    }
-
     fn below(&mut self, bound: usize) -> usize {
-        (self.next() % bound as u64) as usize
+        (self.0.next_u64() % bound as u64) as usize
     }
 
     /// A number from `low` to `high`, inclusive.
@@ -70,7 +63,7 @@ impl Simulation {
         let controller = Controller::new(NODES.map(NodeId).collect());
         let now = Instant(1);
         let nodes = NODES.map(|id| Node::new(NodeId(id), durable_acks)).collect();
-        let (random, invariants) = (Random(seed), Invariants::default());
+        let (random, invariants) = (Random(SplitMix64::new(seed)), Invariants::default());
         let (messages, values, wiped) = (Vec::new(), 0, false);
         let mut simulation =
             Simulation { random, now, controller, nodes, messages, invariants, values, durable_acks, wiped };

@@ -7,7 +7,6 @@ use milena_rpc::Request;
 use milena_runtime::sync::{Mutex, Semaphore, mpsc};
 use milena_runtime::{Lane, OffLane, Runtime};
 use milena_security::acl::{Access, Authorizer, Caller};
-use milena_types::Uuid;
 
 use crate::batch_validation::Validators;
 use crate::broker_config::BrokerConfig;
@@ -100,7 +99,7 @@ impl Broker {
         controller: Arc<dyn ControllerPort>,
     ) -> Broker {
         let previous_epoch = clean_shutdown::take_all(&directories).await;
-        let incarnation = Uuid::from_entropy(runtime.entropy.next_u64(), runtime.entropy.next_u64());
+        let incarnation = runtime.entropy.uuid();
         let config = Arc::new(config);
         let metadata = MetadataView::new(runtime);
         let registration = Registration::new(runtime, config.server.node_id);

@@ -15,7 +15,6 @@ use milena_rpc::{ClientSecurity, Reply};
 use milena_runtime::{BoxFuture, Disk, Runtime, SecurityProtocol};
 use milena_security::acl::Authorizer;
 use milena_security::sasl::TokenKey;
-use milena_types::Uuid;
 use milena_wire::messages::user_scram_credential_record::UserScramCredentialRecord;
 use milena_wire::metadata_record::MetadataRecord;
 
@@ -142,7 +141,7 @@ pub(crate) fn register(
     };
     let registration = Registration {
         node_id: config.node_id,
-        incarnation: Uuid::from_entropy(runtime.entropy.next_u64(), runtime.entropy.next_u64()),
+        incarnation: runtime.entropy.uuid(),
         listeners: advertised.iter().map(listener).collect(),
     };
     milena_controller::register(runtime, channel.clone(), member.metalog.clone(), registration);

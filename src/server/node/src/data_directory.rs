@@ -431,7 +431,7 @@ pub(crate) async fn is_formatted(runtime: &Runtime, path: &str) -> bool {
 }
 
 pub(crate) fn random(runtime: &Runtime) -> Uuid {
-    Uuid::from_entropy(runtime.entropy.next_u64(), runtime.entropy.next_u64())
+    runtime.entropy.uuid()
 }
 
 /// Rejects a directory with other files. Without `meta.properties`, it must be empty, or contain only the

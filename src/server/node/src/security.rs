@@ -10,7 +10,6 @@ use milena_rpc::{ClientSecurity, ListenerSecurity, SaslListener};
 use milena_runtime::Runtime;
 use milena_security::sasl::{Credentials, DelegationToken, SaslServer, ScramCredential, ScramMechanism};
 use milena_tls::{TlsAcceptor, TlsConnector};
-use milena_types::Uuid;
 
 use crate::StartError;
 use crate::listeners::Listeners;
@@ -40,9 +39,7 @@ impl NodeSecurity {
         let has_sasl = settings.listeners.values().any(|listener| !listener.sasl.is_empty());
         // SCRAM derives the salts of unknown users from it, so it must not be guessable
         let seed = match cluster_id {
-            None if has_sasl => {
-                Uuid::from_entropy(runtime.entropy.next_u64(), runtime.entropy.next_u64()).to_string()
-            }
+            None if has_sasl => runtime.entropy.uuid().to_string(),
             known => known.unwrap_or_default().to_owned(),
         };
         let sasl = NodeSasl::new(runtime, config, &seed).await.map_err(refused)?;

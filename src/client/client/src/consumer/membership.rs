@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
-use milena_machine::{Now, React};
+use milena_machine::{Now, React, SplitMix64};
 use milena_probe::{always, sometimes};
 use milena_rpc::RpcError;
 use milena_types::{ErrorCode, Instant, TopicId, TopicName, TopicPartition};
@@ -51,8 +51,8 @@ pub(super) struct Settings {
 
 impl Settings {
     /// The wait after `failures` earlier failures. `random` spreads the retries of many members.
-    pub(super) fn backoff(&self, failures: u32, random: &mut u64) -> Duration {
-        backoff(self.retry_backoff, self.retry_backoff_max, failures, next_random(random))
+    pub(super) fn backoff(&self, failures: u32, random: &mut SplitMix64) -> Duration {
+        backoff(self.retry_backoff, self.retry_backoff_max, failures, random.next_half_mixed())
     }
 
     /// The error for the application.
@@ -218,7 +218,7 @@ pub(super) struct Membership {
     beat_at: Instant,
     is_beating: bool,
     beat_failures: u32,
-    random: u64,
+    random: SplitMix64,
 }
 
 impl React for Membership {
@@ -317,7 +317,7 @@ impl Membership {
             beat_at: Instant::default(),
             is_beating: false,
             beat_failures: 0,
-            random,
+            random: SplitMix64::new(random),
         }
     }
 
@@ -711,12 +711,6 @@ impl Membership {
 /// No bytes mean that the leader did not assign anything to this member.
 fn read_assignment(bytes: Bytes) -> Option<BTreeSet<TopicPartition>> {
     if bytes.is_empty() { Some(BTreeSet::new()) } else { decode_assignment(bytes) }
-}
-
-/// The next number of a sequence (splitmix64) whose start the driver chose.
-pub(super) fn next_random(state: &mut u64) -> u64 {
-    *state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    (*state ^ (*state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9)
 }
 
 pub(super) fn millis(span: Duration) -> i32 {

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use milena_machine::{Now, React};
+use milena_machine::{Now, React, SplitMix64};
 use milena_types::{ErrorCode, Instant, PartitionIndex, TopicId, TopicName, TopicPartition, Uuid};
 use milena_wire::Str;
 use milena_wire::messages::consumer_group_heartbeat_request::{
@@ -15,7 +15,7 @@ use milena_wire::messages::consumer_group_heartbeat_request::{
 };
 use milena_wire::messages::consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse;
 
-use super::membership::{Action, Event, Identity, Protocol, Settings, Standing, millis, next_random};
+use super::membership::{Action, Event, Identity, Protocol, Settings, Standing, millis};
 use crate::ClientError;
 
 /// The member epoch of a request to join.
@@ -68,7 +68,7 @@ pub(super) struct Reconciler {
     /// When names may be looked up again; `None` while that has no answer.
     resolve_at: Option<Instant>,
     resolve_failures: u32,
-    random: u64,
+    random: SplitMix64,
 }
 
 impl React for Reconciler {
@@ -144,8 +144,9 @@ impl Protocol for Reconciler {
 
 impl Reconciler {
     /// A consumer that is not in its group yet. Its member ids and the times of its retries follow from
-    /// `random`.
-    pub(super) fn new(settings: Settings, assignor: Option<String>, mut random: u64) -> Reconciler {
+    /// `seed`.
+    pub(super) fn new(settings: Settings, assignor: Option<String>, seed: u64) -> Reconciler {
+        let mut random = SplitMix64::new(seed);
         Reconciler {
             settings,
             assignor,
@@ -352,8 +353,8 @@ impl Reconciler {
     }
 }
 
-fn new_member_id(random: &mut u64) -> String {
-    Uuid::from_entropy(next_random(random), next_random(random)).to_string()
+fn new_member_id(random: &mut SplitMix64) -> String {
+    Uuid::from_entropy(random.next_half_mixed(), random.next_half_mixed()).to_string()
 }
 
 #[cfg(test)]

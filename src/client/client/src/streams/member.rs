@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use milena_types::{ErrorCode, Uuid};
+use milena_types::ErrorCode;
 use milena_wire::Str;
 use milena_wire::messages::streams_group_heartbeat_request::{
     self as request, CopartitionGroup, Endpoint, KeyValue, StreamsGroupHeartbeatRequest, TaskIds, TopicInfo,
@@ -132,7 +132,7 @@ impl StreamsMember {
     /// A member that joins with its first heartbeat.
     pub fn new(client: &Client, config: StreamsMemberConfig) -> StreamsMember {
         let entropy = &client.runtime.entropy;
-        let random = || Uuid::from_entropy(entropy.next_u64(), entropy.next_u64()).to_string();
+        let random = || entropy.uuid().to_string();
         StreamsMember {
             client: client.clone(),
             id: config.member_id.clone().unwrap_or_else(random),

@@ -129,7 +129,7 @@ impl Login {
             let mechanisms = enabled.iter().map(|mechanism| Str::from(mechanism.name())).collect();
             Reply::of(ticket, &SaslHandshakeResponse { error_code: error.code(), mechanisms })
         };
-        let random = std::array::from_fn(|_| self.runtime.entropy.next_u64());
+        let random = self.runtime.entropy.random();
         let Some(server) = self.sasl.server.start(&request.mechanism, random) else {
             let reason = format!("the mechanism {:?} is not enabled", printable(&request.mechanism));
             let rejection = Rejection::Failed { method: "SASL", user: None, reason };

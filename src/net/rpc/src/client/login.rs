@@ -75,7 +75,7 @@ pub(super) async fn log_in(
     if client.versions.of_peer(ApiKey::SaslAuthenticate).is_none() {
         return Err(failed(NO_SASL.to_owned()));
     }
-    let random = std::array::from_fn(|_| runtime.entropy.next_u64());
+    let random = runtime.entropy.random();
     let (mut exchange, mut message) = sasl.start(runtime.clock.wall(), random).await?;
     handshake(client, sasl.mechanism().name()).await?;
     loop {

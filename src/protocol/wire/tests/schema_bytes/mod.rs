@@ -10,6 +10,7 @@ pub mod schema;
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use milena_machine::{Rng, SplitMix64};
 use schema::{Field, Message, Struct, Type, Versions};
 
 /// Reads every definition that is in use, by name.
@@ -31,16 +32,16 @@ pub fn definitions_in(root: &Path) -> BTreeMap<String, Message> {
     found
 }
 
-/// A deterministic random number generator (splitmix64).
-pub struct Random(pub u64);
+/// Random choices that follow from a seed.
+pub struct Random(SplitMix64);
 
 impl Random {
+    pub fn new(seed: u64) -> Random {
+        Random(SplitMix64::new(seed))
+    }
+
     pub fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ z >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ z >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
-        z ^ z >> 31
+        self.0.next_u64()
     }
 
     pub fn below(&mut self, end: usize) -> usize {

@@ -35,7 +35,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         address: caller.address,
     });
     let (ticket, caller, group) = (request.ticket(), caller(&request), asked.group_id.clone());
-    let entropy = [broker.runtime.entropy.next_u64(), broker.runtime.entropy.next_u64()];
+    let entropy = broker.runtime.entropy.random();
     let heartbeat =
         GroupRequest::ConsumerHeartbeat { caller: Caller { client, ..caller }, entropy, request: asked };
     let answer = ask(broker, (access, Operation::Read), &group, heartbeat).await;

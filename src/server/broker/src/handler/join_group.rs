@@ -25,7 +25,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     };
     let (ticket, member_id) = (request.ticket(), asked.member_id.detached());
     let caller = caller(&request);
-    let entropy = [broker.runtime.entropy.next_u64(), broker.runtime.entropy.next_u64()];
+    let entropy = broker.runtime.entropy.random();
     let group = asked.group_id.clone();
     let answer = ask(
         broker,

@@ -88,6 +88,6 @@ impl LogRemoval {
 
     /// A unique part of a name.
     pub(crate) fn unique(&self) -> Uuid {
-        Uuid::from_entropy(self.entropy.next_u64(), self.entropy.next_u64())
+        self.entropy.uuid()
     }
 }

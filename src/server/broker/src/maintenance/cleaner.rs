@@ -60,7 +60,7 @@ pub(crate) fn start(
     if !config.enabled {
         return;
     }
-    let secret = KeySecret([runtime.entropy.next_u64(), runtime.entropy.next_u64()]);
+    let secret = KeySecret(runtime.entropy.random());
     let mut cleaner = Cleaner {
         runtime: runtime.clone(),
         directories: directories.clone(),

@@ -12,7 +12,7 @@ use milena_log::{Log, SyncFailed, Unsynced};
 use milena_probe::{always, buggify, sometimes};
 use milena_replica::Event;
 use milena_runtime::Lane;
-use milena_types::{Instant, LogEndOffset, Offset, Uuid};
+use milena_types::{Instant, LogEndOffset, Offset};
 
 use crate::partition::{Partition, State};
 
@@ -223,8 +223,7 @@ impl Partition {
             return Ok(());
         }
         self.directory().forget_log(&self.name.to_string());
-        let entropy = &self.runtime.entropy;
-        let unique = Uuid::from_entropy(entropy.next_u64(), entropy.next_u64());
+        let unique = self.runtime.entropy.uuid();
         log.delete(unique).await.map_err(|error| format!("{}: {error}", self.name))
     }
 

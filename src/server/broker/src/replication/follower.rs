@@ -9,7 +9,7 @@ use bytes::Bytes;
 use milena_log::{AppendError, Log, LogError, OFFSET_MAX};
 use milena_probe::{always, sometimes};
 use milena_replica::{EpochEnd, Event, FetchAnswer, NextFetch, Reset, Verdict, reset, truncation_point};
-use milena_types::{HighWatermark, LeaderEpoch, LogEndOffset, Offset, Uuid};
+use milena_types::{HighWatermark, LeaderEpoch, LogEndOffset, Offset};
 
 use crate::partition::Partition;
 use crate::partition::batch_chunks::chunks;
@@ -220,8 +220,7 @@ impl Partition {
         sometimes!("a follower gave up its log, which starts behind its leader's end");
         let (partition, start) = (&self.name, log.log_start_offset().offset());
         tracing::warn!(%partition, %start, "the log has no records in common with the leader's: it is replaced with an empty one");
-        let entropy = &self.runtime.entropy;
-        let replaced = log.replace(Uuid::from_entropy(entropy.next_u64(), entropy.next_u64())).await;
+        let replaced = log.replace(self.runtime.entropy.uuid()).await;
         match replaced {
             Ok(log) => {
                 directory.note_log(&self.name.to_string());

@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use bytes::BytesMut;
 
+use milena_machine::mix_bits;
+
 use crate::Value;
-use crate::eval::mix;
 
 const MAX_EXACT: usize = 2000;
 /// 2^14 registers give a standard error of 0.8 %.
@@ -18,7 +19,7 @@ pub(super) fn add(state: &mut Value, value: &Value) {
     let mut key = Vec::with_capacity(64);
     value.encode_key(&mut key);
     let word = |chunk: &[u8]| chunk.iter().fold(1, |word: u64, byte| word << 8 | u64::from(*byte));
-    add_hash(state, key.chunks(7).fold(0, |hash, chunk| mix(hash ^ word(chunk))));
+    add_hash(state, key.chunks(7).fold(0, |hash, chunk| mix_bits(hash ^ word(chunk))));
 }
 
 fn add_hash(state: &mut Value, hash: u64) {

@@ -8,9 +8,11 @@ mod node;
 mod work;
 
 use std::borrow::Cow;
-use std::cell::Cell;
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+
+use milena_machine::{Rng, SplitMix64, mix_bits};
 
 pub use cast::cast;
 pub(crate) use node::{Frame, Invocation, Node};
@@ -26,14 +28,14 @@ pub struct Env {
     pub now_ms: i64,
     /// Orders rows for `EARLIEST_BY_OFFSET` and `LATEST_BY_OFFSET` when their states are merged.
     pub offset: i64,
-    random: Cell<u64>,
+    random: RefCell<SplitMix64>,
     stop: Option<Stop>,
 }
 
 impl Env {
     /// `RANDOM` and `UUID` follow the seed, so each environment needs its own.
     pub fn new(now_ms: i64, seed: u64) -> Self {
-        Self { now_ms, offset: 0, random: Cell::new(mix(seed)), stop: None }
+        Self { now_ms, offset: 0, random: RefCell::new(SplitMix64::new(mix_bits(seed))), stop: None }
     }
 
     /// Lets `stop` end the evaluations.
@@ -51,16 +53,8 @@ impl Env {
     }
 
     pub(crate) fn random(&self) -> u64 {
-        self.random.set(self.random.get().wrapping_add(0x9e37_79b9_7f4a_7c15));
-        mix(self.random.get())
+        self.random.borrow_mut().next_u64()
     }
-}
-
-/// The finalizer of SplitMix64: each bit of the input affects every bit of the output.
-pub(crate) fn mix(bits: u64) -> u64 {
-    let bits = (bits ^ bits >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    let bits = (bits ^ bits >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
-    bits ^ bits >> 31
 }
 
 pub(crate) type Outcome = Result<Value, EvalError>;

@@ -129,6 +129,6 @@ impl Directory {
     }
 
     fn random_id(&self) -> Uuid {
-        Uuid::from_entropy(self.runtime.entropy.next_u64(), self.runtime.entropy.next_u64())
+        self.runtime.entropy.uuid()
     }
 }
