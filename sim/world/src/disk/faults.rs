@@ -227,7 +227,8 @@ macro_rules! stats {
         }
 
         impl DiskStats {
-            pub(crate) fn add(&mut self, other: &DiskStats) {
+            /// Adds the counts of `other`.
+            pub fn add(&mut self, other: &DiskStats) {
                 $(self.$name += other.$name;)+
             }
         }
