@@ -5,7 +5,8 @@ use std::fmt;
 use std::future::Future;
 use std::time::Duration;
 
-use crate::run::{Options, RunResult, run_with};
+use crate::options::Options;
+use crate::run::{RunResult, run_with};
 use crate::trace::{Difference, first_difference};
 use crate::world::World;
 

@@ -1,82 +1,18 @@
-//! Implements the macros of `milena_probe` during a run: counts marks, decides when `buggify!` sites fire, and
-//! samples expensive checks. Each site has its own random stream, so that a new site does not change the others.
+//! Implements the macros of `milena_probe` during a run, and lets faults wait for marks and stop sites.
 
-use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use milena_probe::Hook;
 use milena_runtime::sync::oneshot;
 
-use crate::entropy::{Ratio, Salt, Stream};
+use crate::entropy::{Ratio, Salt};
 use crate::node::Node;
+use crate::state::DRIVER;
 use crate::trace::digest;
-use crate::world::{DRIVER, World};
+use crate::world::World;
 
-/// The share of sites that a seed enables.
-const ARMED: Ratio = Ratio::new(1, 4);
-/// How often an enabled site fires.
-const FIRES: Ratio = Ratio::new(1, 4);
 /// The share of expensive checks that run.
 const EXPENSIVE: Ratio = Ratio::new(1, 20);
-
-/// The marks and sites reached so far.
-pub(crate) struct Marks {
-    seed: u64,
-    buggify: bool,
-    /// The sites that no longer fire.
-    stopped: Vec<&'static str>,
-    passed: BTreeMap<&'static str, u64>,
-    sites: BTreeMap<&'static str, Site>,
-    /// The faults that wait for a mark. Each learns the node that reached it.
-    waiting: Vec<(&'static str, oneshot::Sender<usize>)>,
-}
-
-struct Site {
-    armed: bool,
-    fired: u64,
-    stream: Stream,
-}
-
-impl Marks {
-    pub(crate) fn new(seed: u64, buggify: bool) -> Marks {
-        Marks {
-            seed,
-            buggify,
-            stopped: Vec::new(),
-            passed: BTreeMap::new(),
-            sites: BTreeMap::new(),
-            waiting: Vec::new(),
-        }
-    }
-
-    /// Tells those that wait for the mark `name` that `node` has reached it.
-    fn reached(&mut self, name: &str, node: usize) {
-        for (_, waiter) in self.waiting.extract_if(.., |(awaited, _)| *awaited == name) {
-            // it may have stopped waiting
-            let _ = waiter.send(node);
-        }
-    }
-
-    fn fires(&mut self, name: &'static str) -> bool {
-        if !self.buggify || self.stopped.contains(&name) {
-            return false;
-        }
-        let seed = self.seed;
-        let site = self.sites.entry(name).or_insert_with(|| {
-            let mut stream = Stream::new(seed, Salt::Buggify, name);
-            Site { armed: stream.chance(ARMED), fired: 0, stream }
-        });
-        let fires = site.armed && site.stream.chance(FIRES);
-        site.fired += u64::from(fires);
-        fires
-    }
-
-    /// The marks and the sites that fired, with their counts.
-    pub(crate) fn take(&mut self) -> (BTreeMap<&'static str, u64>, BTreeMap<&'static str, u64>) {
-        let fired = self.sites.iter().map(|(name, site)| (*name, site.fired)).collect();
-        (std::mem::take(&mut self.passed), fired)
-    }
-}
 
 impl World {
     /// Waits until a node reaches the mark `name`, and returns that node before virtual time goes on.
@@ -94,7 +30,7 @@ impl World {
 
     /// How often the `buggify!` site `name` has fired.
     pub fn times_fired(&self, name: &str) -> u64 {
-        self.lock().marks.sites.get(name).map_or(0, |site| site.fired)
+        self.lock().marks.fired(name)
     }
 
     /// From now on the `buggify!` site `name` does not fire.

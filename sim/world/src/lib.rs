@@ -4,7 +4,36 @@
 //! A run is `run(seed, limit, |world| async { .. })`. The future adds nodes, starts production code on them through
 //! a [`milena_runtime::Runtime`], and injects faults. Every event is hashed; [`double_run`] checks that a seed
 //! always gives the same run. Nothing here may read a real clock, a real disk or process-wide state. Only
-//! `executor.rs` names madsim and starts threads.
+//! `executor/` names madsim and starts threads.
+//!
+//! A power loss keeps only what was synced:
+//!
+//! ```
+//! use std::time::Duration;
+//!
+//! use milena_runtime::Open;
+//! use milena_world::{Loss, run};
+//!
+//! let result = run(7, Duration::from_secs(60), |world| async move {
+//!     let node = world.node("n1");
+//!     let disk = node.disk("/data");
+//!     disk.write_durable("note", b"old");
+//!     disk.set_loss(Some(Loss::All));
+//!
+//!     node.boot_idle();
+//!     node.run(|runtime| async move {
+//!         let mounted = runtime.storage.mount("/data").await.unwrap();
+//!         let file = mounted.open("note", Open::Write).await.unwrap();
+//!         file.write_at(0, &["new".into()]).await.unwrap();
+//!     })
+//!     .await;
+//!     assert_eq!(disk.contents("note").unwrap(), b"new");
+//!
+//!     node.power_loss();
+//!     disk.contents("note").unwrap()
+//! });
+//! assert_eq!(result.expect(), b"old");
+//! ```
 
 #[cfg(not(madsim))]
 compile_error!(
@@ -17,24 +46,34 @@ mod disk;
 mod double;
 mod entropy;
 mod executor;
+mod failure;
 mod hook;
 mod net;
 mod node;
+mod options;
 mod port;
 mod run;
+mod state;
 mod task;
 mod trace;
+mod volume;
 mod world;
 
 pub use clock::{DRIFT_PPM_MAX, EPOCH_MS};
-pub use disk::{
-    DiskControl, DiskEffect, DiskFault, DiskOp, DiskProfile, DiskStats, FILE_MAX, FREE_UNLIMITED, FileKind,
-    Loss, SECTOR, When,
-};
+pub use disk::DiskControl;
 pub use double::{Divergence, double_run, double_run_with};
 pub use entropy::{Ratio, Salt, Stream};
-pub use net::{CONNECT_TIMEOUT_NS, Frame, GIVE_UP_NS, Link, NetStats, NodeFaults, SEND_FILE_CHUNK, WINDOW};
-pub use node::{Node, NodeStats, Start, start};
-pub use run::{Failure, Options, RunResult, run, run_with};
+pub use failure::Failure;
+pub use net::{CONNECT_TIMEOUT_NS, Frame, SEND_FILE_CHUNK};
+pub use node::{Node, start};
+pub use options::{Options, WINDOW};
+pub use run::{RunResult, run, run_with};
+pub use state::machine::{NodeStats, Start};
+pub use state::network::connection::GIVE_UP_NS;
+pub use state::network::link::Link;
+pub use state::network::{NetStats, NodeFaults};
 pub use trace::{Data, Difference, EVENTS_MAX, Event, digest, digest_of, first_difference, mix};
+pub use volume::faults::{DiskEffect, DiskFault, DiskOp, DiskProfile, DiskStats, Loss, When};
+pub use volume::file_kind::FileKind;
+pub use volume::model::{FILE_MAX, FREE_UNLIMITED, SECTOR};
 pub use world::{Random, World};

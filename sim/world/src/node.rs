@@ -2,26 +2,24 @@
 //! closes its connections and keeps the page cache. If the power fails, only synced data is left and peers hear
 //! nothing.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::future::Future;
 use std::sync::{Arc, Mutex};
 use std::task::Waker;
 
-use milena_runtime::{BoxFuture, Lane, Runtime, Task};
+use milena_runtime::{Lane, Runtime, Task};
 
-use crate::clock::Clocks;
-use crate::disk::{DiskControl, Volume};
+use crate::disk::DiskControl;
 use crate::entropy::Salt;
 use crate::executor::now_ns;
-use crate::net::NodeFaults;
 use crate::port::Port;
-use crate::task::{self, Slot};
+use crate::state::DRIVER;
+use crate::state::machine::{NodeState, Start};
+use crate::state::network::NodeFaults;
+use crate::state::slot::Slot;
+use crate::task;
 use crate::trace::digest;
-use crate::world::{DRIVER, State, World};
-
-/// The main task of a process. The process exits when it ends.
-pub type Start = Arc<dyn Fn(Runtime) -> BoxFuture<'static, ()> + Send + Sync>;
+use crate::world::World;
 
 /// A [`Start`] from an async closure.
 pub fn start<F, Fut>(f: F) -> Start
@@ -32,104 +30,31 @@ where
     Arc::new(move |runtime| Box::pin(f(runtime)))
 }
 
-/// What happened to all nodes.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct NodeStats {
-    /// Processes started.
-    pub boots: u64,
-    /// Processes killed.
-    pub kills: u64,
-    /// Machines that lost power.
-    pub power_losses: u64,
-    /// Processes that ended by themselves.
-    pub exits: u64,
-    /// Processes stopped for a while.
-    pub pauses: u64,
-    /// Changes of a clock's drift and jumps of a wall clock.
-    pub clock_faults: u64,
-}
-
-pub(crate) struct NodeState {
-    pub(crate) name: Arc<str>,
-    /// Counts processes. Each process knows its own number.
-    pub(crate) incarnation: u64,
-    pub(crate) up: bool,
-    /// Counts power cycles. The kernel does not know connections from before the last one.
-    pub(crate) machine: u64,
-    pub(crate) powered: bool,
-    pub(crate) paused: bool,
-    pub(crate) parked: Vec<Waker>,
-    pub(crate) tasks: BTreeMap<u64, Arc<Slot>>,
-    pub(crate) clocks: Clocks,
-    pub(crate) volumes: BTreeMap<String, Volume>,
-    pub(crate) faults: NodeFaults,
-    start: Option<Start>,
-    stats: NodeStats,
-}
-
-impl NodeState {
-    pub(crate) fn new(name: &str) -> NodeState {
-        NodeState {
-            name: name.into(),
-            incarnation: 0,
-            up: false,
-            machine: 0,
-            powered: false,
-            paused: false,
-            parked: Vec::new(),
-            tasks: BTreeMap::new(),
-            clocks: Clocks::start(0, 0, 0),
-            volumes: BTreeMap::new(),
-            faults: NodeFaults::default(),
-            start: None,
-            stats: NodeStats::default(),
-        }
-    }
-}
-
-impl State {
-    /// Whether process `incarnation` of `node` still runs.
-    pub(crate) fn alive(&self, node: usize, incarnation: u64) -> bool {
-        self.nodes[node].up && self.nodes[node].incarnation == incarnation && !self.over
-    }
-
-    pub(crate) fn node_stats(&self) -> NodeStats {
-        let mut sum = NodeStats::default();
-        for NodeState { stats, .. } in &self.nodes {
-            sum.boots += stats.boots;
-            sum.kills += stats.kills;
-            sum.power_losses += stats.power_losses;
-            sum.exits += stats.exits;
-            sum.pauses += stats.pauses;
-            sum.clock_faults += stats.clock_faults;
-        }
-        sum
-    }
-
-    /// Ends the process of `node`. The caller must destroy its remaining tasks once the world is unlocked.
-    fn process_dies(&mut self, node: usize) -> Vec<Arc<Slot>> {
-        let mut chance = self.stream(Salt::Crash, node).clone();
-        let machine = &mut self.nodes[node];
-        machine.up = false;
-        machine.paused = false;
-        // wake them, so that they notice that they are gone
-        machine.parked.drain(..).for_each(Waker::wake);
-        let mut cut = 0;
-        for volume in machine.volumes.values_mut() {
-            cut += volume.process_died(&mut chance);
-        }
-        let tasks = std::mem::take(&mut machine.tasks).into_values().collect();
-        *self.stream(Salt::Crash, node) = chance;
-        self.note(node, "died", &[cut], || format!("{cut} bytes written of writes under way"));
-        tasks
-    }
-}
-
 fn destroy(tasks: Vec<Arc<Slot>>) {
     tasks.iter().for_each(|slot| slot.destroy());
 }
 
 impl World {
+    /// The node called `name`, which is also its host name. It is created without a process if it does not exist.
+    pub fn node(&self, name: &str) -> Node {
+        let mut state = self.lock();
+        let index = match state.nodes.iter().position(|node| &*node.name == name) {
+            Some(index) => index,
+            None => {
+                state.nodes.push(NodeState::new(name));
+                state.nodes.len() - 1
+            }
+        };
+        drop(state);
+        Node::new(self.clone(), index)
+    }
+
+    /// All nodes in the order of their creation.
+    pub fn nodes(&self) -> Vec<Node> {
+        let count = self.lock().nodes.len();
+        (DRIVER + 1..count).map(|index| Node::new(self.clone(), index)).collect()
+    }
+
     /// Ends all processes without any further effect.
     pub(crate) fn end(&self) {
         let mut state = self.lock();

@@ -9,8 +9,9 @@ use milena_types::{Instant, Timestamp};
 
 use crate::entropy::{Ratio, Salt, Stream};
 use crate::executor::{Delay, nanos, now_ns};
+use crate::state::DRIVER;
 use crate::task;
-use crate::world::{DRIVER, World};
+use crate::world::World;
 
 /// How long a blocking job waits for its turn, in nanoseconds.
 const BLOCKING_NS: (u64, u64) = (1_000, 2_000_000);

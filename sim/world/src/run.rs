@@ -1,122 +1,24 @@
 //! One run: a seed, a driver and a limit give a result. Panics, deadlocks and exceeded limits inside are part of
 //! the result.
 
-use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::fmt;
 use std::future::Future;
-use std::panic::{AssertUnwindSafe, PanicHookInfo, catch_unwind};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
-use std::sync::Once;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use crate::disk::DiskStats;
-use crate::entropy::{Ratio, Salt, derive};
+use crate::entropy::{Salt, derive};
 use crate::executor::{self, Delay, live_timers, nanos, now_ns};
-use crate::net::NetStats;
-use crate::node::NodeStats;
+use crate::failure::{Failure, capture_panics};
+use crate::options::Options;
+use crate::state::DRIVER;
+use crate::state::machine::NodeStats;
+use crate::state::network::NetStats;
 use crate::trace::{Event, TurnGuard};
-use crate::world::{DRIVER, World};
+use crate::volume::faults::DiskStats;
+use crate::world::World;
 use crate::{hook, task};
-
-/// Options of a run.
-#[derive(Clone, Debug)]
-pub struct Options {
-    /// The root of all randomness.
-    pub seed: u64,
-    /// The run fails after this much virtual time.
-    pub limit: Duration,
-    /// The run fails after this many polls, since a task must be in a loop.
-    pub polls_max: u64,
-    /// Whether to keep the list of events. The hash is the same either way.
-    pub record: bool,
-    /// Whether `buggify!` sites may fire.
-    pub buggify: bool,
-    /// How often a task yields before it enters shared state.
-    pub interleave: Ratio,
-    /// The longest time for which such a task is sometimes preempted instead, so that disks and the network go on.
-    pub preempt: Duration,
-    /// How many unread bytes a connection holds in each direction.
-    pub window_bytes: u32,
-}
-
-impl Options {
-    /// The defaults: no list of events, `buggify!` on, a yield before every fourth entry.
-    pub fn new(seed: u64, limit: Duration) -> Options {
-        let interleave = Ratio::new(1, 4);
-        let window_bytes = crate::net::WINDOW;
-        Options {
-            seed,
-            limit,
-            polls_max: 100_000_000,
-            record: false,
-            buggify: true,
-            interleave,
-            preempt: Duration::ZERO,
-            window_bytes,
-        }
-    }
-
-    /// The same with a list of events.
-    pub fn recorded(self) -> Options {
-        Options { record: true, ..self }
-    }
-}
-
-/// Why a run failed.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Failure {
-    /// A task panicked, which ends a process in production.
-    Panic {
-        /// The node, or `world` for the driver.
-        node: String,
-        /// The name that the task was spawned under.
-        task: &'static str,
-        /// The message and the place.
-        message: String,
-        /// When.
-        at: Duration,
-    },
-    /// No task was ready and no timer was set.
-    Deadlock {
-        /// When the last event happened.
-        since: Duration,
-    },
-    /// The driver had not ended when the virtual time was up.
-    TimeLimit {
-        /// The limit.
-        limit: Duration,
-    },
-    /// More polls than allowed, so that a task must be in a loop.
-    PollLimit {
-        /// When.
-        at: Duration,
-    },
-    /// An oracle found a rule broken.
-    Oracle {
-        /// The rule.
-        oracle: &'static str,
-        /// How it was broken.
-        message: String,
-        /// When.
-        at: Duration,
-    },
-}
-
-impl fmt::Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Failure::Panic { node, task, message, at } => {
-                write!(f, "task {task} on {node} panicked at {at:?}: {message}")
-            }
-            Failure::Deadlock { since } => write!(f, "deadlock: nothing can happen since {since:?}"),
-            Failure::TimeLimit { limit } => write!(f, "the run did not end within {limit:?} of virtual time"),
-            Failure::PollLimit { at } => write!(f, "too many polls by {at:?}: a task is in a loop"),
-            Failure::Oracle { oracle, message, at } => write!(f, "{oracle} broken at {at:?}: {message}"),
-        }
-    }
-}
 
 /// The result of a run. It is the same for every run of a seed.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -181,10 +83,9 @@ where
     F: FnOnce(World) -> Fut + Send + 'static,
     Fut: Future<Output = T> + 'static,
 {
-    install_panic_hook();
     let schedule = derive(options.seed, Salt::Schedule.name(), "");
     executor::run(format!("sim-{}", options.seed), schedule, move || async move {
-        PANIC.with(|last| *last.borrow_mut() = Some(String::new()));
+        capture_panics();
         let world = World::new(options.clone());
         hook::install(&world);
         let driver = Driver {
@@ -283,44 +184,5 @@ impl<T> Drop for Driver<T> {
         // dropping the future may panic, but the result is complete already
         let future = self.future.take();
         let _ = catch_unwind(AssertUnwindSafe(|| drop(future)));
-    }
-}
-
-thread_local! {
-    /// The last panic on this thread; `Some` only on a thread that runs a simulation.
-    static PANIC: RefCell<Option<String>> = const { RefCell::new(None) };
-}
-
-/// The message and place of the last panic on this thread.
-pub(crate) fn last_panic() -> String {
-    PANIC.with(|last| last.borrow_mut().as_mut().map(std::mem::take)).unwrap_or_default()
-}
-
-/// Hides panics inside runs from the terminal, since they are results. Panics of other threads are printed as
-/// before.
-fn install_panic_hook() {
-    static ONCE: Once = Once::new();
-    ONCE.call_once(|| {
-        let before = std::panic::take_hook();
-        std::panic::set_hook(Box::new(move |info| {
-            let inside = PANIC.with(|last| match last.try_borrow_mut() {
-                Ok(mut last) if last.is_some() => {
-                    *last = Some(describe(info));
-                    true
-                }
-                _ => false,
-            });
-            if !inside {
-                before(info);
-            }
-        }));
-    });
-}
-
-fn describe(info: &PanicHookInfo<'_>) -> String {
-    let message = info.payload_as_str().unwrap_or("(a panic without a message)");
-    match info.location() {
-        Some(place) => format!("{message} ({}:{})", place.file(), place.line()),
-        None => message.to_owned(),
     }
 }

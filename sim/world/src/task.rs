@@ -4,54 +4,17 @@
 use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use milena_runtime::{BoxFuture, Task, TaskHandle};
 
 use crate::executor::{self, now_ns};
-use crate::run::{Failure, last_panic};
+use crate::failure::{Failure, last_panic};
+use crate::state::slot::Slot;
 use crate::trace::{TurnGuard, WakeSource, last_event};
 use crate::world::World;
-
-/// A task's future, which a kill can drop.
-pub(crate) struct Slot(Mutex<SlotState>);
-
-struct SlotState {
-    future: Option<BoxFuture<'static, ()>>,
-    /// The task ends at its next turn.
-    aborted: bool,
-    /// Ended; true if it was completed.
-    done: Option<bool>,
-    joiner: Option<Waker>,
-    turn: Option<Waker>,
-}
-
-impl Slot {
-    fn lock(&self) -> MutexGuard<'_, SlotState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn finish(&self, completed: bool) {
-        let mut slot = self.lock();
-        slot.done.get_or_insert(completed);
-        let (joiner, turn) = (slot.joiner.take(), slot.turn.take());
-        drop(slot);
-        joiner.into_iter().chain(turn).for_each(Waker::wake);
-    }
-
-    /// Drops the future immediately, as the death of its process does. Its `Drop` has no effect, since its node is
-    /// dead already, and neither has a panic there.
-    pub(crate) fn destroy(&self) {
-        let mut slot = self.lock();
-        slot.aborted = true;
-        let future = slot.future.take();
-        drop(slot);
-        let _ = catch_unwind(AssertUnwindSafe(|| drop(future)));
-        self.finish(false);
-    }
-}
 
 /// What the executor polls.
 struct Polled {
@@ -201,8 +164,7 @@ pub(crate) fn spawn(
     name: &'static str,
     future: BoxFuture<'static, ()>,
 ) -> Task {
-    let slot = SlotState { future: Some(future), aborted: false, done: None, joiner: None, turn: None };
-    let slot = Arc::new(Slot(Mutex::new(slot)));
+    let slot = Arc::new(Slot::new(future));
     let mut state = world.lock();
     if !state.alive(node, incarnation) || state.over {
         drop(state);

@@ -2,7 +2,7 @@
 //! never includes the page cache.
 
 use super::DiskControl;
-use super::model::{Ino, Inode, ROOT, Volume};
+use crate::volume::model::{Ino, Inode, ROOT, Volume};
 
 impl Volume {
     fn durable_ino(&self, path: &str) -> Option<Ino> {

@@ -1,11 +1,7 @@
-//! Simulated disks. `model.rs` holds bytes and names, `crash.rs` decides what survives, `faults.rs` describes
-//! faults, and `seam.rs` implements the runtime's disk. This file has the controls for tests and faults.
+//! The disks of nodes. `seam.rs` implements the runtime's disk on a volume. This file has the controls for tests and
+//! faults.
 
-mod crash;
-mod faults;
-mod file_kind;
 mod image;
-mod model;
 mod seam;
 
 use std::future::poll_fn;
@@ -14,16 +10,14 @@ use std::task::{Poll, Waker};
 use bytes::Bytes;
 use milena_runtime::Open;
 
-pub use crash::Loss;
-pub use faults::{DiskEffect, DiskFault, DiskOp, DiskProfile, DiskStats, When};
-pub use file_kind::FileKind;
-pub(crate) use model::Volume;
-pub use model::{FILE_MAX, FREE_UNLIMITED, SECTOR};
 pub(crate) use seam::SimFile;
 
 use crate::entropy::{Salt, Stream};
+use crate::state::State;
 use crate::trace::digest;
-use crate::world::{State, World};
+use crate::volume::faults::{DiskFault, DiskOp, DiskProfile, DiskStats, Loss};
+use crate::volume::model::Volume;
+use crate::world::World;
 
 /// Controls one disk of a node. The disk exists from the first call on; production code finds it with
 /// `Storage::mount`.

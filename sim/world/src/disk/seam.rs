@@ -13,13 +13,13 @@ use std::task::{Context, Poll, Waker};
 use bytes::Bytes;
 use milena_runtime::{BoxFuture, Disk, Entry, File, Open, Space, Storage};
 
-use super::faults::{DiskOp, FaultEffects};
-use super::model::{EIO, ENOSPC, Ino, PendingWrite, Volume, errno};
 use crate::entropy::{Ratio, Salt, Stream};
 use crate::executor::Delay;
 use crate::port::Port;
+use crate::state::State;
 use crate::trace::{Data, digest, last_event};
-use crate::world::State;
+use crate::volume::faults::{DiskOp, FaultEffects};
+use crate::volume::model::{EIO, ENOSPC, Ino, Inode, PendingWrite, Volume, errno};
 
 /// A disk as one process uses it.
 #[derive(Clone)]
@@ -171,7 +171,7 @@ impl Volume {
     /// How long the device takes to write the data of a sync.
     fn flow_ns(&self, op: DiskOp) -> u64 {
         let Some(rate) = self.profile.sync_bytes_per_second.filter(|_| op == DiskOp::Sync) else { return 0 };
-        let dirty: usize = self.inodes.values().map(super::model::Inode::unsynced_bytes).sum();
+        let dirty: usize = self.inodes.values().map(Inode::unsynced_bytes).sum();
         u64::try_from(dirty as u128 * 1_000_000_000 / u128::from(rate.max(1))).unwrap_or(u64::MAX)
     }
 }

@@ -9,24 +9,20 @@ use std::task::{Context, Poll, Waker};
 
 use milena_runtime::{BoxFuture, Connection, Listener, Network};
 
-use super::stream::{Conn, End, Pipe, connection};
-use super::{CONNECT_TIMEOUT_NS, ip};
+use super::stream::connection;
 use crate::entropy::Salt;
 use crate::executor::{Delay, now_ns};
 use crate::port::Port;
+use crate::state::State;
+use crate::state::network::connection::{Conn, End, Pipe};
+use crate::state::network::{Listening, ip};
 use crate::trace::digest;
-use crate::world::State;
 
+/// How long an unanswered connect is retried.
+pub const CONNECT_TIMEOUT_NS: u64 = 20_000_000_000;
 /// When an unanswered connect is retried first. The time doubles.
 const SYN_AGAIN_NS: u64 = 1_000_000_000;
 const EMFILE: i32 = 24;
-
-/// A port in use by a listener.
-pub(crate) struct Listening {
-    /// Connections that are not accepted yet, with the time from which `accept` sees them.
-    backlog: VecDeque<(u64, u64)>,
-    pub(super) waiting: Option<Waker>,
-}
 
 struct SimListener {
     port: Port,
@@ -141,23 +137,6 @@ impl State {
             waiting.wake();
         }
         Answer::Made(id)
-    }
-}
-
-impl End {
-    fn new(node: usize, machine: u64, addr: SocketAddr) -> End {
-        End {
-            node,
-            machine,
-            addr,
-            accepted: false,
-            halves: 0,
-            closed: false,
-            gone: false,
-            reset_at: None,
-            reset_held: false,
-            stuck_since: None,
-        }
     }
 }
 

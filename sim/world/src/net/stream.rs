@@ -1,111 +1,27 @@
-//! A connection: two ends, and a pipe with a bounded window in each direction.
+//! Implements the halves of the runtime's connection, through which a process reads and writes.
 
-use std::collections::VecDeque;
 use std::io;
-use std::net::SocketAddr;
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 
-use bytes::{Buf, Bytes, BytesMut};
+use bytes::Buf;
 use milena_runtime::io::{AsyncRead, AsyncWrite, ReadBuf};
 use milena_runtime::{Connection, ConnectionSecurity, File, ReadHalf, WriteHalf};
 
-use super::{GIVE_UP_NS, SEND_FILE_CHUNK};
 use crate::disk::SimFile;
 use crate::entropy::{Ratio, Salt};
 use crate::executor::{Delay, now_ns};
 use crate::port::Port;
-use crate::trace::{Data, digest};
-use crate::world::State;
+use crate::state::State;
+use crate::state::network::connection::GIVE_UP_NS;
+use crate::trace::digest;
 
+/// How many bytes one call of `poll_send_file` takes at most.
+pub const SEND_FILE_CHUNK: usize = 16 << 10;
 /// How often a call takes or returns fewer bytes than it could.
 const PARTIAL: Ratio = Ratio::new(1, 8);
 /// How long reading a piece of a file from the page cache takes, in nanoseconds.
 const FILE_CHUNK_NS: (u64, u64) = (1_000, 20_000);
-
-/// The state of one end in its kernel.
-pub(super) struct End {
-    pub(super) node: usize,
-    pub(super) machine: u64,
-    pub(super) addr: SocketAddr,
-    /// Whether it was accepted.
-    pub(super) accepted: bool,
-    pub(super) halves: u8,
-    /// Closed: further data is answered with a reset.
-    pub(super) closed: bool,
-    /// Its machine lost power and answers nothing.
-    pub(super) gone: bool,
-    /// When it notices a reset.
-    pub(super) reset_at: Option<u64>,
-    /// A reset was lost on a blocked link.
-    pub(super) reset_held: bool,
-    /// Since when nothing that it sent was acknowledged.
-    pub(super) stuck_since: Option<u64>,
-}
-
-/// One direction of a connection.
-#[derive(Default)]
-pub(super) struct Pipe {
-    /// The data with its time of arrival; `None` while a blocked link delays it.
-    pub(super) segments: VecDeque<(Option<u64>, Bytes)>,
-    pub(super) held: usize,
-    /// When the last data arrives.
-    pub(super) last: u64,
-    /// Nothing arrives on this connection before this time.
-    pub(super) late_until: u64,
-    /// The arrival of FIN, once it was sent.
-    pub(super) fin: Option<Option<u64>>,
-    /// The beginning of a frame, if the connection is tapped.
-    pub(super) tapped: BytesMut,
-    reader: Option<Waker>,
-    writer: Option<Waker>,
-}
-
-impl Pipe {
-    pub(super) fn wake(&mut self) -> Vec<Waker> {
-        self.reader.take().into_iter().chain(self.writer.take()).collect()
-    }
-}
-
-pub(crate) struct Conn {
-    pub(super) ends: [End; 2],
-    /// `pipes[side]` carries what `side` writes.
-    pub(super) pipes: [Pipe; 2],
-}
-
-impl Conn {
-    pub(super) fn wakers(&mut self) -> Vec<Waker> {
-        self.pipes.iter_mut().flat_map(Pipe::wake).collect()
-    }
-
-    /// `side` notices a reset at `at`.
-    pub(super) fn reset(&mut self, side: usize, at: u64) {
-        let end = &mut self.ends[side];
-        end.reset_at = Some(end.reset_at.map_or(at, |before| before.min(at)));
-    }
-
-    /// The error that `side` sees, if the connection is broken for it.
-    fn broken(&self, side: usize) -> Option<io::ErrorKind> {
-        let end = &self.ends[side];
-        if end.reset_at.is_some_and(|at| at <= now_ns()) {
-            return Some(io::ErrorKind::ConnectionReset);
-        }
-        end.stuck_since
-            .filter(|since| since.saturating_add(GIVE_UP_NS) <= now_ns())
-            .map(|_| io::ErrorKind::TimedOut)
-    }
-
-    /// When `side` must be polled again if nothing wakes it before.
-    fn look_again(&self, side: usize) -> Option<u64> {
-        let incoming = &self.pipes[1 - side];
-        let next = match incoming.segments.front() {
-            Some((at, _)) => *at,
-            None => incoming.fin.flatten(),
-        };
-        let gives_up = self.ends[side].stuck_since.map(|since| since.saturating_add(GIVE_UP_NS));
-        [next, self.ends[side].reset_at, gives_up].into_iter().flatten().min()
-    }
-}
 
 /// One half of one end, as its process holds it.
 struct Half {
@@ -143,13 +59,6 @@ impl Half {
         }
     }
 
-    fn note(&self, state: &mut State, kind: &'static str, numbers: [u64; 2]) {
-        let (conn, side) = (self.conn, self.side);
-        let hashed = [conn, side as u64, numbers[0], numbers[1]];
-        state
-            .note(self.port.node, kind, &hashed, || format!("{conn}.{side} {} {:x}", numbers[0], numbers[1]));
-    }
-
     /// How much may be written now. Pending while the window is full.
     fn poll_room(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<usize>> {
         let world = self.port.world.clone();
@@ -178,50 +87,6 @@ impl Half {
         drop(state);
         self.wait_until(at, cx);
         Poll::Pending
-    }
-
-    /// Sends `data`, which fits the window.
-    fn send(&self, state: &mut State, data: Bytes) {
-        let len = data.len();
-        self.note(state, "send", [len as u64, digest(&data)]);
-        state.trace.carries(|| Data::Bytes(data.clone()));
-        state.tap(self.conn, self.side, &data);
-        state.net.stats.segments += 1;
-        state.net.stats.bytes += len as u64;
-        let conn = &state.net.conns[&self.conn];
-        let (me, peer) = (conn.ends[self.side].node, &conn.ends[1 - self.side]);
-        let (there, closed, gone) = (peer.node, peer.closed, peer.gone);
-        let rebooted = state.nodes[there].powered && state.nodes[there].machine != peer.machine;
-        let arrives = state.arrival(me, there, len);
-        let answers = if closed || (gone && rebooted) {
-            arrives.and_then(|at| Some(at + (state.arrival(there, me, 0)?.saturating_sub(now_ns()))))
-        } else {
-            None
-        };
-        let conn = state.net.conns.get_mut(&self.conn).expect("looked up above");
-        let pipe = &mut conn.pipes[self.side];
-        pipe.held += len;
-        if closed || gone {
-            match answers {
-                Some(at) => conn.reset(self.side, at),
-                None => {
-                    conn.ends[self.side].stuck_since = conn.ends[self.side].stuck_since.or(Some(now_ns()))
-                }
-            }
-        } else {
-            // data arrives in order: after delayed data, and never before earlier data
-            let arrives = arrives.filter(|_| pipe.segments.back().is_none_or(|(at, _)| at.is_some()));
-            pipe.last = pipe.last.max(arrives.unwrap_or(0)).max(pipe.late_until);
-            pipe.segments.push_back((arrives.map(|_| pipe.last), data));
-            if arrives.is_none() {
-                conn.ends[self.side].stuck_since = conn.ends[self.side].stuck_since.or(Some(now_ns()));
-                state.net.stats.held_segments += 1;
-            }
-        }
-        let conn = state.net.conns.get_mut(&self.conn).expect("looked up above");
-        let mut woken = conn.pipes[self.side].wake();
-        woken.extend(conn.pipes[1 - self.side].wake());
-        woken.into_iter().for_each(Waker::wake);
     }
 
     fn partial(&self, state: &mut State, len: usize) -> usize {
@@ -285,14 +150,14 @@ impl AsyncRead for Reader {
             }
             incoming.held -= len;
             let writer = incoming.writer.take();
-            half.note(&mut state, "recv", [len as u64, number]);
+            state.note_io(id, side, "recv", [len as u64, number]);
             drop(state);
             writer.into_iter().for_each(Waker::wake);
             return Poll::Ready(Ok(()));
         }
         if let Some(broken) = conn.broken(side) {
             conn.pipes[1 - side].segments.clear();
-            half.note(&mut state, "recv-error", [broken as u64, 0]);
+            state.note_io(id, side, "recv-error", [broken as u64, 0]);
             let reset = u64::from(broken == io::ErrorKind::ConnectionReset);
             state.net.stats.resets += reset;
             state.net.stats.gave_up += 1 - reset;
@@ -300,7 +165,7 @@ impl AsyncRead for Reader {
         }
         let incoming = &mut conn.pipes[1 - side];
         if incoming.segments.is_empty() && incoming.fin.as_ref().is_some_and(arrived) {
-            half.note(&mut state, "recv-end", [0, 0]);
+            state.note_io(id, side, "recv-end", [0, 0]);
             return Poll::Ready(Ok(()));
         }
         incoming.reader = Some(cx.waker().clone());
@@ -343,7 +208,7 @@ impl AsyncWrite for Writer {
         for piece in pieces {
             data.extend_from_slice(&piece[..piece.len().min(len - data.len())]);
         }
-        self.half.send(&mut state, data.into());
+        state.send(self.half.conn, self.half.side, data.into());
         Poll::Ready(Ok(len))
     }
 
@@ -404,7 +269,7 @@ impl WriteHalf for Writer {
         let sent = data.len();
         if sent > 0 {
             state.net.stats.file_bytes += sent as u64;
-            self.half.send(&mut state, data);
+            state.send(self.half.conn, self.half.side, data);
         }
         Poll::Ready(Ok(sent))
     }

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::task::Waker;
 
+use super::faults::Loss;
 use super::model::{Change, Dirty, Ino, Inode, NameChange, ROOT, SECTOR, Volume, put};
 use crate::entropy::{Ratio, Stream};
 
@@ -27,17 +28,6 @@ enum FileSurvival {
     All,
     /// Each write is lost, survives, or is torn at a sector boundary.
     Scatter,
-}
-
-/// What a power loss does, if that is not random.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Loss {
-    /// Everything unsynced is lost.
-    All,
-    /// Each unsynced write is lost, survives, or is torn at a sector boundary.
-    Torn,
-    /// Everything survives.
-    Nothing,
 }
 
 impl Volume {

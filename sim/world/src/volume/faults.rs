@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use super::FileKind;
+use super::file_kind::FileKind;
 use crate::entropy::{Ratio, Stream};
 use crate::executor::nanos;
 
@@ -178,6 +178,17 @@ impl Faults {
         self.0.retain(|fault| fault.when != When::Next(0));
         effects
     }
+}
+
+/// What a power loss does, if that is not random.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Loss {
+    /// Everything unsynced is lost.
+    All,
+    /// Each unsynced write is lost, survives, or is torn at a sector boundary.
+    Torn,
+    /// Everything survives.
+    Nothing,
 }
 
 /// The duration of operations: least and most, in nanoseconds.

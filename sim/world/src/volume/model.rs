@@ -8,7 +8,7 @@ use std::task::Waker;
 use bytes::Bytes;
 use milena_runtime::{Entry, EntryKind, Open, Space};
 
-use super::faults::{DiskOp, DiskProfile, DiskStats, Faults};
+use super::faults::{DiskOp, DiskProfile, DiskStats, Faults, Loss};
 
 /// What a device writes atomically: a torn write keeps or loses whole sectors.
 pub const SECTOR: usize = 512;
@@ -108,7 +108,7 @@ pub(crate) struct Volume {
     /// Operations wait while this is true.
     pub(crate) stalled: bool,
     /// What a power loss does, if that is not random.
-    pub(crate) loss: Option<super::Loss>,
+    pub(crate) loss: Option<Loss>,
     pub(crate) waiting: Vec<Waker>,
     /// How many syncs made names in the root durable, and tasks that wait for the next.
     pub(crate) root_syncs: u64,

@@ -4,9 +4,9 @@
 
 use std::task::Waker;
 
-use super::stream::Conn;
+use super::connection::Conn;
 use crate::executor::now_ns;
-use crate::world::State;
+use crate::state::State;
 
 impl State {
     /// Sends FIN from `side`.

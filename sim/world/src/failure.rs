@@ -1,0 +1,102 @@
+//! Why a run failed, and how the message of a panic gets into its result.
+
+use std::cell::RefCell;
+use std::fmt;
+use std::panic::PanicHookInfo;
+use std::sync::Once;
+use std::time::Duration;
+
+/// Why a run failed.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Failure {
+    /// A task panicked, which ends a process in production.
+    Panic {
+        /// The node, or `world` for the driver.
+        node: String,
+        /// The name that the task was spawned under.
+        task: &'static str,
+        /// The message and the place.
+        message: String,
+        /// When.
+        at: Duration,
+    },
+    /// No task was ready and no timer was set.
+    Deadlock {
+        /// When the last event happened.
+        since: Duration,
+    },
+    /// The driver had not ended when the virtual time was up.
+    TimeLimit {
+        /// The limit.
+        limit: Duration,
+    },
+    /// More polls than allowed, so that a task must be in a loop.
+    PollLimit {
+        /// When.
+        at: Duration,
+    },
+    /// An oracle found a rule broken.
+    Oracle {
+        /// The rule.
+        oracle: &'static str,
+        /// How it was broken.
+        message: String,
+        /// When.
+        at: Duration,
+    },
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Failure::Panic { node, task, message, at } => {
+                write!(f, "task {task} on {node} panicked at {at:?}: {message}")
+            }
+            Failure::Deadlock { since } => write!(f, "deadlock: nothing can happen since {since:?}"),
+            Failure::TimeLimit { limit } => write!(f, "the run did not end within {limit:?} of virtual time"),
+            Failure::PollLimit { at } => write!(f, "too many polls by {at:?}: a task is in a loop"),
+            Failure::Oracle { oracle, message, at } => write!(f, "{oracle} broken at {at:?}: {message}"),
+        }
+    }
+}
+
+thread_local! {
+    /// The last panic on this thread; `Some` only on a thread that runs a simulation.
+    static PANIC: RefCell<Option<String>> = const { RefCell::new(None) };
+}
+
+/// The message and place of the last panic on this thread.
+pub(crate) fn last_panic() -> String {
+    PANIC.with(|last| last.borrow_mut().as_mut().map(std::mem::take)).unwrap_or_default()
+}
+
+/// Hides the panics of this thread from the terminal, since they are results of its run. Panics of other threads
+/// are printed as before.
+pub(crate) fn capture_panics() {
+    PANIC.with(|last| *last.borrow_mut() = Some(String::new()));
+
+    static ONCE: Once = Once::new();
+    ONCE.call_once(|| {
+        let before = std::panic::take_hook();
+        std::panic::set_hook(Box::new(move |info| {
+            let inside = PANIC.with(|last| match last.try_borrow_mut() {
+                Ok(mut last) if last.is_some() => {
+                    *last = Some(describe(info));
+                    true
+                }
+                _ => false,
+            });
+            if !inside {
+                before(info);
+            }
+        }));
+    });
+}
+
+fn describe(info: &PanicHookInfo<'_>) -> String {
+    let message = info.payload_as_str().unwrap_or("(a panic without a message)");
+    match info.location() {
+        Some(place) => format!("{message} ({}:{})", place.file(), place.line()),
+        None => message.to_owned(),
+    }
+}

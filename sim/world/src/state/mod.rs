@@ -1,0 +1,131 @@
+//! The state that all nodes share, as plain data behind the lock of `World`: machines, the network, marks, random
+//! streams and the trace.
+
+pub(crate) mod machine;
+pub(crate) mod marks;
+pub(crate) mod network;
+pub(crate) mod slot;
+
+use std::task::Waker;
+
+use machine::NodeState;
+use marks::Marks;
+use network::Net;
+
+use crate::entropy::{Ratio, Salt, Stream};
+use crate::executor::now_ns;
+use crate::failure::Failure;
+use crate::options::Options;
+use crate::trace::{Trace, digest};
+use crate::volume::faults::DiskStats;
+
+/// The index of the driver among the nodes. It runs tasks, has no machine and never dies.
+pub(crate) const DRIVER: usize = 0;
+
+pub(crate) struct State {
+    pub(crate) options: Options,
+    pub(crate) trace: Trace,
+    pub(crate) nodes: Vec<NodeState>,
+    pub(crate) net: Net,
+    pub(crate) marks: Marks,
+    pub(crate) failure: Option<Failure>,
+    /// The run has ended, and nothing changes its result any more.
+    pub(crate) over: bool,
+    pub(crate) driver: Option<Waker>,
+    pub(crate) next_task: u64,
+    pub(crate) next_serial: u64,
+    /// When a task of a node last ran.
+    pub(crate) last_turn_ns: u64,
+    /// The node on which a task last ran.
+    pub(crate) turn_of: usize,
+    /// By node and salt.
+    streams: Vec<[Option<Stream>; Salt::COUNT]>,
+}
+
+impl State {
+    pub(crate) fn new(options: Options) -> State {
+        let driver = NodeState::new("world");
+        State {
+            trace: Trace::new(options.record),
+            marks: Marks::new(options.seed, options.buggify),
+            options,
+            nodes: vec![driver],
+            net: Net::default(),
+            failure: None,
+            over: false,
+            driver: None,
+            next_task: 0,
+            next_serial: 0,
+            last_turn_ns: 0,
+            turn_of: DRIVER,
+            streams: Vec::new(),
+        }
+    }
+
+    pub(crate) fn note(
+        &mut self,
+        node: usize,
+        kind: &'static str,
+        numbers: &[u64],
+        detail: impl FnOnce() -> String,
+    ) {
+        if !self.over {
+            self.trace.note(now_ns(), &self.nodes[node].name, kind, numbers, detail);
+        }
+    }
+
+    pub(crate) fn fail(&mut self, failure: Failure) {
+        if self.failure.is_none() && !self.over {
+            let text = failure.to_string();
+            self.note(DRIVER, "failure", &[digest(text.as_bytes())], || text);
+            self.failure = Some(failure);
+            if let Some(driver) = self.driver.take() {
+                driver.wake();
+            }
+        }
+    }
+
+    /// The stream of `salt` for `node`.
+    pub(crate) fn stream(&mut self, salt: Salt, node: usize) -> &mut Stream {
+        if self.streams.len() <= node {
+            self.streams.resize_with(node + 1, Default::default);
+        }
+        let (seed, name) = (self.options.seed, &self.nodes[node].name);
+        self.streams[node][salt as usize].get_or_insert_with(|| Stream::new(seed, salt, name))
+    }
+
+    /// Draws a number and notes it.
+    pub(crate) fn draw(&mut self, salt: Salt, node: usize, draw: impl FnOnce(&mut Stream) -> u64) -> u64 {
+        let drawn = draw(self.stream(salt, node));
+        self.note(node, "draw", &[salt as u64, drawn], || format!("{} {drawn}", salt.name()));
+        drawn
+    }
+
+    pub(crate) fn draw_between(&mut self, salt: Salt, node: usize, (low, high): (u64, u64)) -> u64 {
+        if low >= high { low } else { self.draw(salt, node, |stream| stream.between(low, high)) }
+    }
+
+    pub(crate) fn draw_chance(&mut self, salt: Salt, node: usize, ratio: Ratio) -> bool {
+        match ratio.numerator {
+            0 => false,
+            n if n >= ratio.denominator => true,
+            _ => self.draw(salt, node, |stream| u64::from(stream.chance(ratio))) == 1,
+        }
+    }
+
+    /// A number that is unique in this run.
+    pub(crate) fn serial(&mut self) -> u64 {
+        self.next_serial += 1;
+        self.next_serial
+    }
+
+    pub(crate) fn disk_stats(&self) -> DiskStats {
+        let mut sum = DiskStats::default();
+        for node in &self.nodes {
+            for volume in node.volumes.values() {
+                sum.add(&volume.stats);
+            }
+        }
+        sum
+    }
+}

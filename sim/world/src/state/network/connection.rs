@@ -1,0 +1,167 @@
+//! A connection: two ends, and a pipe with a bounded window in each direction.
+
+use std::collections::VecDeque;
+use std::io;
+use std::net::SocketAddr;
+use std::task::Waker;
+
+use bytes::{Bytes, BytesMut};
+
+use crate::executor::now_ns;
+use crate::state::State;
+use crate::trace::{Data, digest};
+
+/// How long a sender retransmits without an acknowledgement.
+pub const GIVE_UP_NS: u64 = 900_000_000_000;
+
+/// The state of one end in its kernel.
+pub(crate) struct End {
+    pub(crate) node: usize,
+    pub(crate) machine: u64,
+    pub(crate) addr: SocketAddr,
+    /// Whether it was accepted.
+    pub(crate) accepted: bool,
+    pub(crate) halves: u8,
+    /// Closed: further data is answered with a reset.
+    pub(crate) closed: bool,
+    /// Its machine lost power and answers nothing.
+    pub(crate) gone: bool,
+    /// When it notices a reset.
+    pub(crate) reset_at: Option<u64>,
+    /// A reset was lost on a blocked link.
+    pub(crate) reset_held: bool,
+    /// Since when nothing that it sent was acknowledged.
+    pub(crate) stuck_since: Option<u64>,
+}
+
+impl End {
+    pub(crate) fn new(node: usize, machine: u64, addr: SocketAddr) -> End {
+        End {
+            node,
+            machine,
+            addr,
+            accepted: false,
+            halves: 0,
+            closed: false,
+            gone: false,
+            reset_at: None,
+            reset_held: false,
+            stuck_since: None,
+        }
+    }
+}
+
+/// One direction of a connection.
+#[derive(Default)]
+pub(crate) struct Pipe {
+    /// The data with its time of arrival; `None` while a blocked link delays it.
+    pub(crate) segments: VecDeque<(Option<u64>, Bytes)>,
+    pub(crate) held: usize,
+    /// When the last data arrives.
+    pub(crate) last: u64,
+    /// Nothing arrives on this connection before this time.
+    pub(crate) late_until: u64,
+    /// The arrival of FIN, once it was sent.
+    pub(crate) fin: Option<Option<u64>>,
+    /// The beginning of a frame, if the connection is tapped.
+    pub(crate) tapped: BytesMut,
+    pub(crate) reader: Option<Waker>,
+    pub(crate) writer: Option<Waker>,
+}
+
+impl Pipe {
+    pub(crate) fn wake(&mut self) -> Vec<Waker> {
+        self.reader.take().into_iter().chain(self.writer.take()).collect()
+    }
+}
+
+pub(crate) struct Conn {
+    pub(crate) ends: [End; 2],
+    /// `pipes[side]` carries what `side` writes.
+    pub(crate) pipes: [Pipe; 2],
+}
+
+impl Conn {
+    pub(crate) fn wakers(&mut self) -> Vec<Waker> {
+        self.pipes.iter_mut().flat_map(Pipe::wake).collect()
+    }
+
+    /// `side` notices a reset at `at`.
+    pub(crate) fn reset(&mut self, side: usize, at: u64) {
+        let end = &mut self.ends[side];
+        end.reset_at = Some(end.reset_at.map_or(at, |before| before.min(at)));
+    }
+
+    /// The error that `side` sees, if the connection is broken for it.
+    pub(crate) fn broken(&self, side: usize) -> Option<io::ErrorKind> {
+        let end = &self.ends[side];
+        if end.reset_at.is_some_and(|at| at <= now_ns()) {
+            return Some(io::ErrorKind::ConnectionReset);
+        }
+        end.stuck_since
+            .filter(|since| since.saturating_add(GIVE_UP_NS) <= now_ns())
+            .map(|_| io::ErrorKind::TimedOut)
+    }
+
+    /// When `side` must be polled again if nothing wakes it before.
+    pub(crate) fn look_again(&self, side: usize) -> Option<u64> {
+        let incoming = &self.pipes[1 - side];
+        let next = match incoming.segments.front() {
+            Some((at, _)) => *at,
+            None => incoming.fin.flatten(),
+        };
+        let gives_up = self.ends[side].stuck_since.map(|since| since.saturating_add(GIVE_UP_NS));
+        [next, self.ends[side].reset_at, gives_up].into_iter().flatten().min()
+    }
+}
+
+impl State {
+    /// Notes a read or a write by `side` of connection `id`.
+    pub(crate) fn note_io(&mut self, id: u64, side: usize, kind: &'static str, numbers: [u64; 2]) {
+        let node = self.net.conns[&id].ends[side].node;
+        let hashed = [id, side as u64, numbers[0], numbers[1]];
+        self.note(node, kind, &hashed, || format!("{id}.{side} {} {:x}", numbers[0], numbers[1]));
+    }
+
+    /// Sends `data` from `side` of connection `id`.
+    pub(crate) fn send(&mut self, id: u64, side: usize, data: Bytes) {
+        let len = data.len();
+        self.note_io(id, side, "send", [len as u64, digest(&data)]);
+        self.trace.carries(|| Data::Bytes(data.clone()));
+        self.tap(id, side, &data);
+        self.net.stats.segments += 1;
+        self.net.stats.bytes += len as u64;
+        let conn = &self.net.conns[&id];
+        let (me, peer) = (conn.ends[side].node, &conn.ends[1 - side]);
+        let (there, closed, gone) = (peer.node, peer.closed, peer.gone);
+        let rebooted = self.nodes[there].powered && self.nodes[there].machine != peer.machine;
+        let arrives = self.arrival(me, there, len);
+        let answers = if closed || (gone && rebooted) {
+            arrives.and_then(|at| Some(at + (self.arrival(there, me, 0)?.saturating_sub(now_ns()))))
+        } else {
+            None
+        };
+        let conn = self.net.conns.get_mut(&id).expect("looked up above");
+        let pipe = &mut conn.pipes[side];
+        pipe.held += len;
+        if closed || gone {
+            match answers {
+                Some(at) => conn.reset(side, at),
+                None => conn.ends[side].stuck_since = conn.ends[side].stuck_since.or(Some(now_ns())),
+            }
+        } else {
+            // data arrives in order: after delayed data, and never before earlier data
+            let arrives = arrives.filter(|_| pipe.segments.back().is_none_or(|(at, _)| at.is_some()));
+            pipe.last = pipe.last.max(arrives.unwrap_or(0)).max(pipe.late_until);
+            pipe.segments.push_back((arrives.map(|_| pipe.last), data));
+            if arrives.is_none() {
+                conn.ends[side].stuck_since = conn.ends[side].stuck_since.or(Some(now_ns()));
+                self.net.stats.held_segments += 1;
+            }
+        }
+        let conn = self.net.conns.get_mut(&id).expect("looked up above");
+        let mut woken = conn.pipes[side].wake();
+        woken.extend(conn.pipes[1 - side].wake());
+        woken.into_iter().for_each(Waker::wake);
+    }
+}

@@ -1,0 +1,7 @@
+//! A disk as a value, without time or tasks. `model.rs` holds bytes and names, `crash.rs` decides what survives, and
+//! `faults.rs` describes faults.
+
+mod crash;
+pub(crate) mod faults;
+pub(crate) mod file_kind;
+pub(crate) mod model;
