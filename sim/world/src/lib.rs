@@ -6,6 +6,8 @@
 //! always gives the same run. Nothing here may read a real clock, a real disk or process-wide state. Only
 //! `executor/` names madsim and starts threads.
 //!
+//! A test that asserts exact times or counts drives a [`SteppedWorld`] instead.
+//!
 //! A power loss keeps only what was synced:
 //!
 //! ```
@@ -54,6 +56,7 @@ mod options;
 mod port;
 mod run;
 mod state;
+mod stepped;
 mod task;
 mod trace;
 mod volume;
@@ -64,7 +67,7 @@ pub use disk::DiskControl;
 pub use double::{Divergence, double_run, double_run_with};
 pub use entropy::{Ratio, Salt, Stream};
 pub use failure::Failure;
-pub use net::{CONNECT_TIMEOUT_NS, Frame, SEND_FILE_CHUNK};
+pub use net::{CONNECT_TIMEOUT_NS, Frame, SEND_FILE_CHUNK, Side};
 pub use node::{Node, start};
 pub use options::{Options, WINDOW};
 pub use run::{RunResult, run, run_with};
@@ -72,6 +75,7 @@ pub use state::machine::{NodeStats, Start};
 pub use state::network::connection::GIVE_UP_NS;
 pub use state::network::link::Link;
 pub use state::network::{NetStats, NodeFaults};
+pub use stepped::SteppedWorld;
 pub use trace::{Data, Difference, EVENTS_MAX, Event, digest, digest_of, first_difference, mix};
 pub use volume::faults::{DiskEffect, DiskFault, DiskOp, DiskProfile, DiskStats, Loss, When};
 pub use volume::file_kind::FileKind;

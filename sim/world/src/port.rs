@@ -79,7 +79,7 @@ impl Tasks for Port {
     }
 
     fn blocking(&self, job: Box<dyn FnOnce() + Send>) -> BoxFuture<'static, ()> {
-        let wait_ns = self.world.lock().draw_between(Salt::Interleave, DRIVER, BLOCKING_NS);
+        let wait_ns = self.world.lock().draw_delay_ns(Salt::Interleave, DRIVER, BLOCKING_NS);
         Box::pin(async move {
             Delay::after(wait_ns).await;
             job();

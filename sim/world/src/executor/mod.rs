@@ -1,5 +1,5 @@
 //! The executor and virtual time, based on madsim 0.2.34. This is the only file that names madsim, so that the
-//! executor can be replaced.
+//! executor can be replaced. On the thread of a stepped world, `stepped.rs` takes its place.
 //!
 //! It works around these properties of madsim:
 //! - `sleep` lasts at least 1 ms: [`Delay`] sets the exact deadline;
@@ -10,6 +10,8 @@
 //! - hash maps of std are seeded only on a thread that has not created one: each run has a new thread;
 //! - tasks left in the queue at the end are never freed: the end waits for them;
 //! - it panics when all tasks are blocked forever: [`live_timers`] lets the run detect that before.
+
+pub(crate) mod stepped;
 
 use std::cell::{Cell, RefCell};
 use std::future::Future;
@@ -85,7 +87,7 @@ fn with_current<T>(f: impl FnOnce(&Current) -> T) -> Option<T> {
 
 /// Nanoseconds of virtual time since the run began. After the run it is the time of its end.
 pub(crate) fn now_ns() -> u64 {
-    with_current(|current| nanos(current.time.elapsed())).unwrap_or(u64::MAX)
+    with_current(|current| nanos(current.time.elapsed())).or_else(stepped::now_ns).unwrap_or(u64::MAX)
 }
 
 /// `span` in nanoseconds, saturating.
@@ -95,6 +97,10 @@ pub(crate) fn nanos(span: Duration) -> u64 {
 
 /// Starts a task. Nothing else than its own end stops it.
 pub(crate) fn spawn(future: BoxFuture<'static, ()>) {
+    if stepped::now_ns().is_some() {
+        return stepped::spawn(future);
+    }
+
     LIVE_TASKS.with(|live| live.set(live.get() + 1));
     let future = async move {
         future.await;
@@ -157,6 +163,11 @@ impl Delay {
     }
 
     fn register(&self, timer_waker: &Arc<TimerWaker>) {
+        LIVE_TIMERS.with(|live| live.set(live.get() + 1));
+        if stepped::now_ns().is_some() {
+            return stepped::set_timer(self.at_ns, Waker::from(timer_waker.clone()));
+        }
+
         with_current(|current| {
             let left = self.at_ns.saturating_sub(nanos(current.time.elapsed()));
             let at = current.time.now_instant() + Duration::from_nanos(left);
@@ -166,7 +177,6 @@ impl Delay {
             let polled = sleep.as_mut().poll(&mut Context::from_waker(&waker));
             assert!(polled.is_pending(), "a timer in the future is pending");
         });
-        LIVE_TIMERS.with(|live| live.set(live.get() + 1));
     }
 }
 

@@ -127,6 +127,9 @@ impl State {
         let machine = |node: usize| self.nodes[node].machine;
         let ends = [End::new(port.node, machine(port.node), local), End::new(node, machine(node), remote)];
         self.net.conns.insert(id, Conn { ends, pipes: [Pipe::default(), Pipe::default()] });
+        if self.is_exact {
+            self.net.opened.entry(to).or_default().push(id);
+        }
         self.net.stats.connects += 1;
         self.note(node, "syn", &[id, port.node as u64, u64::from(to)], || {
             format!("{id} from {local} to {remote}")

@@ -3,6 +3,7 @@
 
 mod link;
 mod listen;
+mod side;
 mod stream;
 mod tap;
 
@@ -10,6 +11,7 @@ use std::task::Waker;
 use std::time::Duration;
 
 pub use listen::CONNECT_TIMEOUT_NS;
+pub use side::Side;
 pub use stream::SEND_FILE_CHUNK;
 pub use tap::Frame;
 

@@ -4,7 +4,6 @@ use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 
-use bytes::Buf;
 use milena_runtime::io::{AsyncRead, AsyncWrite, ReadBuf};
 use milena_runtime::{Connection, ConnectionSecurity, File, ReadHalf, WriteHalf};
 
@@ -13,7 +12,7 @@ use crate::entropy::{Ratio, Salt};
 use crate::executor::{Delay, now_ns};
 use crate::port::Port;
 use crate::state::State;
-use crate::state::network::connection::GIVE_UP_NS;
+use crate::state::network::connection::{GIVE_UP_NS, Pipe};
 use crate::trace::digest;
 
 /// How many bytes one call of `poll_send_file` takes at most.
@@ -75,7 +74,8 @@ impl Half {
         if conn.pipes[self.side].fin.is_some() || conn.ends[self.side].closed {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         }
-        let room = window.saturating_sub(conn.pipes[self.side].held);
+        let pipe = &conn.pipes[self.side];
+        let room = pipe.window.unwrap_or(window).saturating_sub(pipe.held);
         if room > 0 {
             return Poll::Ready(Ok(room));
         }
@@ -89,8 +89,12 @@ impl Half {
         Poll::Pending
     }
 
+    fn outgoing<'s>(&self, state: &'s mut State) -> &'s mut Pipe {
+        &mut state.net.conns.get_mut(&self.conn).expect("a writer has found room in it").pipes[self.side]
+    }
+
     fn partial(&self, state: &mut State, len: usize) -> usize {
-        if len > 1 && state.draw_chance(Salt::Network, self.port.node, PARTIAL) {
+        if len > 1 && !state.is_exact && state.draw_chance(Salt::Network, self.port.node, PARTIAL) {
             return state.draw_between(Salt::Network, self.port.node, (1, len as u64)) as usize;
         }
         len
@@ -128,6 +132,7 @@ impl AsyncRead for Reader {
         let world = half.port.world.clone();
         let mut state = world.lock();
         let alive = state.alive(half.port.node, half.port.incarnation);
+        let is_exact = state.is_exact;
         let Some(conn) = state.net.conns.get_mut(&id).filter(|_| alive) else {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         };
@@ -136,21 +141,19 @@ impl AsyncRead for Reader {
         }
         let arrived = |at: &Option<u64>| at.is_some_and(|at| at <= now_ns());
         let incoming = &conn.pipes[1 - side];
-        if let Some((_, data)) = incoming.segments.front().filter(|(at, _)| arrived(at)) {
-            let most = data.len().min(buffer.remaining());
+        if let Some((_, segment)) = incoming.segments.front().filter(|(at, _)| arrived(at)) {
+            let available = if is_exact { incoming.arrived() } else { segment.len() };
+            let most = available.min(buffer.remaining()).min(incoming.read_max.unwrap_or(usize::MAX));
             let len = half.partial(&mut state, most);
+
             let conn = state.net.conns.get_mut(&id).expect("looked up above");
             let incoming = &mut conn.pipes[1 - side];
-            let (_, data) = incoming.segments.front_mut().expect("looked at above");
-            buffer.put_slice(&data[..len]);
-            let number = digest(&data[..len]);
-            data.advance(len);
-            if data.is_empty() {
-                incoming.segments.pop_front();
-            }
-            incoming.held -= len;
+            let data = incoming.take(len);
+            buffer.put_slice(&data);
+            incoming.reads += 1;
+
             let writer = incoming.writer.take();
-            state.note_io(id, side, "recv", [len as u64, number]);
+            state.note_io(id, side, "recv", [len as u64, digest(&data)]);
             drop(state);
             writer.into_iter().for_each(Waker::wake);
             return Poll::Ready(Ok(()));
@@ -208,6 +211,7 @@ impl AsyncWrite for Writer {
         for piece in pieces {
             data.extend_from_slice(&piece[..piece.len().min(len - data.len())]);
         }
+        self.half.outgoing(&mut state).writes += 1;
         state.send(self.half.conn, self.half.side, data.into());
         Poll::Ready(Ok(len))
     }
@@ -251,7 +255,7 @@ impl WriteHalf for Writer {
         let world = self.half.port.world.clone();
         // other tasks run between two pieces of a file, which may change while it is sent
         if self.chunk.is_none() {
-            let wait_ns = world.lock().draw_between(Salt::Disk, self.half.port.node, FILE_CHUNK_NS);
+            let wait_ns = world.lock().draw_delay_ns(Salt::Disk, self.half.port.node, FILE_CHUNK_NS);
             self.chunk = Some(Delay::after(wait_ns));
         }
         if self.chunk.as_mut().is_some_and(|delay| Pin::new(delay).poll(cx).is_pending()) {
@@ -269,6 +273,7 @@ impl WriteHalf for Writer {
         let sent = data.len();
         if sent > 0 {
             state.net.stats.file_bytes += sent as u64;
+            self.half.outgoing(&mut state).file_sends += 1;
             state.send(self.half.conn, self.half.side, data);
         }
         Poll::Ready(Ok(sent))

@@ -24,6 +24,8 @@ pub(crate) const DRIVER: usize = 0;
 
 pub(crate) struct State {
     pub(crate) options: Options,
+    /// Whether this is a stepped world, where chance neither delays nor splits anything.
+    pub(crate) is_exact: bool,
     pub(crate) trace: Trace,
     pub(crate) nodes: Vec<NodeState>,
     pub(crate) net: Net,
@@ -49,6 +51,7 @@ impl State {
             trace: Trace::new(options.record),
             marks: Marks::new(options.seed, options.buggify),
             options,
+            is_exact: false,
             nodes: vec![driver],
             net: Net::default(),
             failure: None,
@@ -103,6 +106,11 @@ impl State {
 
     pub(crate) fn draw_between(&mut self, salt: Salt, node: usize, (low, high): (u64, u64)) -> u64 {
         if low >= high { low } else { self.draw(salt, node, |stream| stream.between(low, high)) }
+    }
+
+    /// How long something takes that is instant in a stepped world.
+    pub(crate) fn draw_delay_ns(&mut self, salt: Salt, node: usize, range_ns: (u64, u64)) -> u64 {
+        if self.is_exact { 0 } else { self.draw_between(salt, node, range_ns) }
     }
 
     pub(crate) fn draw_chance(&mut self, salt: Salt, node: usize, ratio: Ratio) -> bool {

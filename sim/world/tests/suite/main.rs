@@ -3,4 +3,5 @@
 mod disk;
 mod double;
 mod net;
+mod stepped;
 mod world;

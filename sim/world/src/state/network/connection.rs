@@ -65,11 +65,39 @@ pub(crate) struct Pipe {
     pub(crate) fin: Option<Option<u64>>,
     /// The beginning of a frame, if the connection is tapped.
     pub(crate) tapped: BytesMut,
+    /// The window and the most bytes of one read, if a test has set them.
+    pub(crate) window: Option<usize>,
+    pub(crate) read_max: Option<usize>,
+    /// The calls that moved bytes.
+    pub(crate) reads: usize,
+    pub(crate) writes: usize,
+    pub(crate) file_sends: usize,
     pub(crate) reader: Option<Waker>,
     pub(crate) writer: Option<Waker>,
 }
 
 impl Pipe {
+    /// How many unread bytes have arrived.
+    pub(crate) fn arrived(&self) -> usize {
+        let arrived = self.segments.iter().take_while(|(at, _)| at.is_some_and(|at| at <= now_ns()));
+        arrived.map(|(_, data)| data.len()).sum()
+    }
+
+    /// Removes the first `len` bytes, which must have arrived.
+    pub(crate) fn take(&mut self, len: usize) -> Vec<u8> {
+        let mut taken = Vec::with_capacity(len);
+        while taken.len() < len {
+            let (_, data) = self.segments.front_mut().expect("the bytes have arrived");
+            let part = data.len().min(len - taken.len());
+            taken.extend_from_slice(&data.split_to(part));
+            if data.is_empty() {
+                self.segments.pop_front();
+            }
+        }
+        self.held -= len;
+        taken
+    }
+
     pub(crate) fn wake(&mut self) -> Vec<Waker> {
         self.reader.take().into_iter().chain(self.writer.take()).collect()
     }

@@ -70,7 +70,7 @@ impl State {
             leaves_ns = leaves_ns.max(link.busy_until_ns).saturating_add(takes);
             link.busy_until_ns = leaves_ns;
         }
-        let mut under_way_ns = self.draw_between(Salt::Network, from, link.latency_ns);
+        let mut under_way_ns = self.draw_delay_ns(Salt::Network, from, link.latency_ns);
         for lost in 0..LOSSES_MAX {
             if !self.draw_chance(Salt::Network, from, link.loss) {
                 break;

@@ -85,6 +85,8 @@ pub(crate) struct Net {
     pub(crate) listening: BTreeMap<(usize, u16), Listening>,
     pub(crate) conns: BTreeMap<u64, Conn>,
     pub(crate) aliases: BTreeMap<String, usize>,
+    /// In a stepped world, all connections that were ever made, by the port of their server.
+    pub(crate) opened: BTreeMap<u16, Vec<u64>>,
     next_port: u16,
     pub(crate) tap: Tap,
     pub(crate) stats: NetStats,
