@@ -4,7 +4,6 @@ use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use crate::support::World;
 use milena_rpc::{Call, Limits, Reply, Request, RpcClient, RpcConfig, RpcError, Service, serve};
 use milena_runtime::BoxFuture;
 use milena_runtime::sync::Notify;
@@ -13,6 +12,7 @@ use milena_wire::messages::api_versions_response::{ApiVersion, ApiVersionsRespon
 use milena_wire::messages::metadata_request::MetadataRequest;
 use milena_wire::messages::metadata_response::MetadataResponse;
 use milena_wire::messages::produce_request::ProduceRequest;
+use milena_world::SteppedWorld;
 
 /// Answers ApiVersions and Metadata. Produce waits for a permission to answer, or gets no reply.
 struct Broker {
@@ -68,19 +68,19 @@ impl Service for Broker {
     }
 }
 
-fn world(api_versions: RangeInclusive<i16>) -> (World, Arc<Broker>) {
-    let world = World::new();
+fn world(api_versions: RangeInclusive<i16>) -> (SteppedWorld, Arc<Broker>) {
+    let world = SteppedWorld::new();
     let runtime = world.runtime();
-    let listener = world.run(async move { runtime.network.listen("b", 9092).await.unwrap() });
+    let listener = world.run(runtime.network.listen("node", 9092)).unwrap();
     let broker = Arc::new(Broker { api_versions, seen: Mutex::default(), gate: Notify::new() });
     serve(&world.runtime(), "PLAINTEXT", listener, broker.clone(), Limits::default());
     (world, broker)
 }
 
-fn connect(world: &World) -> Result<RpcClient, RpcError> {
+fn connect(world: &SteppedWorld) -> Result<RpcClient, RpcError> {
     let runtime = world.runtime();
     let config = RpcConfig { request_timeout: Duration::from_secs(5), ..RpcConfig::new("test") };
-    world.run(async move { RpcClient::connect_with(&runtime, "b", 9092, &config).await })
+    world.run(async move { RpcClient::connect_with(&runtime, "node", 9092, &config).await })
 }
 
 fn metadata(topics: usize) -> MetadataRequest {
@@ -204,9 +204,9 @@ fn a_request_without_reply_times_out_when_the_server_does_not_read() {
 
 #[test]
 fn a_refused_connection_error_has_the_address() {
-    let world = World::new();
+    let world = SteppedWorld::new();
     let error = connect(&world).unwrap_err();
-    assert!(error.is_unsent() && error.to_string().contains("b:9092"), "{error}");
+    assert!(error.is_unsent() && error.to_string().contains("node:9092"), "{error}");
 }
 
 #[test]

@@ -6,10 +6,10 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::support::{Side, World};
 use milena_rpc::{Call, ConnectionLimits, ConnectionQuotas, Limits, Reply, Request, Server, Service, serve};
 use milena_runtime::{BoxFuture, Connection};
 use milena_wire::ApiKey;
+use milena_world::{Side, SteppedWorld};
 
 /// The ports of a node's two listeners.
 const CLIENTS: u16 = 9092;
@@ -28,18 +28,21 @@ impl Service for Silent {
 }
 
 struct Node {
-    world: World,
+    world: SteppedWorld,
     _servers: [Server; 2],
 }
 
 impl Node {
     fn new(quotas: ConnectionLimits, clients: Limits, others: Limits) -> Node {
-        let world = World::new();
+        let world = SteppedWorld::new();
+        for name in ["second", "third"] {
+            world.world().node(name).boot_idle();
+        }
+
         let quotas = ConnectionQuotas::new(&world.runtime(), quotas);
         let server = |port, limits: Limits| {
             let runtime = world.runtime();
-            let listener =
-                world.run(async move { runtime.network.listen("", port).await.expect("it is free") });
+            let listener = world.run(runtime.network.listen("", port)).expect("it is free");
             let limits = Limits { quotas: Some(quotas.clone()), ..limits };
             serve(&world.runtime(), "PLAINTEXT", listener, Arc::new(Silent), limits)
         };
@@ -49,16 +52,15 @@ impl Node {
 
     /// Opens a connection, which stays open as long as the first half of the pair exists.
     fn connect(&self, port: u16) -> (Connection, Side) {
-        let runtime = self.world.runtime();
-        let ours =
-            self.world.run(async move { runtime.network.connect("", port).await.expect("it listens") });
-        self.world.settle();
-        (ours, self.world.sides(port).pop().expect("just connected"))
+        self.connect_from(1, port)
     }
 
-    fn connect_from(&self, address: &str, port: u16) -> (Connection, Side) {
-        self.world.client_at(address.parse().expect("an address"));
-        self.connect(port)
+    /// Connects from the address 10.0.0.`machine`. The server has the first.
+    fn connect_from(&self, machine: usize, port: u16) -> (Connection, Side) {
+        let runtime = self.world.world().nodes()[machine - 1].runtime().expect("it is up");
+        let ours = self.world.run(runtime.network.connect("node", port)).expect("it listens");
+        self.world.settle();
+        (ours, self.world.sides(port).pop().expect("just connected"))
     }
 }
 
@@ -117,16 +119,16 @@ fn the_limit_per_address_covers_all_listeners() {
     let overrides: BTreeMap<IpAddr, usize> = [("10.0.0.3".parse().expect("an address"), 1)].into();
     let limits = ConnectionLimits { max: 4, max_per_address: 2, overrides, ..Default::default() };
     let node = Node::new(limits, Limits::default(), Limits::default());
-    let mut first = vec![node.connect_from("10.0.0.1", CLIENTS), node.connect_from("10.0.0.1", OTHERS)];
+    let mut first = vec![node.connect_from(1, CLIENTS), node.connect_from(1, OTHERS)];
     node.world.advance(Duration::from_secs(60));
-    assert!(!is_open(&node.connect_from("10.0.0.1", CLIENTS)));
-    let other = node.connect_from("10.0.0.2", CLIENTS);
-    let special = node.connect_from("10.0.0.3", CLIENTS);
+    assert!(!is_open(&node.connect_from(1, CLIENTS)));
+    let other = node.connect_from(2, CLIENTS);
+    let special = node.connect_from(3, CLIENTS);
     assert!(is_open(&other) && is_open(&special));
-    assert!(!is_open(&node.connect_from("10.0.0.3", OTHERS)), "it has a limit of its own");
+    assert!(!is_open(&node.connect_from(3, OTHERS)), "it has a limit of its own");
     assert!(first.iter().all(is_open), "an address that has enough takes no place of others");
     first.pop();
-    assert!(is_open(&node.connect_from("10.0.0.1", OTHERS)));
+    assert!(is_open(&node.connect_from(1, OTHERS)));
 }
 
 #[test]

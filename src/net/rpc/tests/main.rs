@@ -8,5 +8,4 @@ mod sasl_server;
 mod secure_client;
 mod secured;
 mod server;
-mod support;
 mod throttling;

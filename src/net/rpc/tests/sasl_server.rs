@@ -8,10 +8,10 @@ use milena_types::ErrorCode;
 use milena_wire::messages::api_versions_request::ApiVersionsRequest;
 use milena_wire::messages::metadata_request::MetadataRequest;
 use milena_wire::messages::sasl_authenticate_request::SaslAuthenticateRequest;
+use milena_world::SteppedWorld;
 use proptest::prelude::*;
 
 use crate::secured::{DELAY, PORT, Raw, Secured, assert_logged, encoded, handshake, log, plain, sasl_only};
-use crate::support::World;
 
 const SESSION: Duration = Duration::from_secs(60);
 const MS: Duration = Duration::from_millis(1);
@@ -76,7 +76,7 @@ fn a_failed_login_is_audited_and_answered_after_the_delay() {
     assert_eq!(answer.error_message.as_deref(), Some("Authentication failed: Invalid username or password"));
     assert!(raw.frame().is_none() && raw.is_closed(), "a connection has one attempt");
     let lines = log();
-    let start = "milena::audit: login-failed listener=SECURE method=PLAIN host=127.0.0.1 user=\"ann\": ";
+    let start = "milena::audit: login-failed listener=SECURE method=PLAIN host=10.0.0.1 user=\"ann\": ";
     assert!(lines.len() == 1 && lines[0].contains(start) && !lines[0].contains("guessed"), "{lines:?}");
 }
 
@@ -193,7 +193,7 @@ fn a_login_has_a_deadline_and_a_limited_number_of_requests() {
 fn frames_before_the_login_are_limited_and_have_their_own_memory() {
     let memory = RequestMemory::new(1 << 20);
     let limits = Limits { memory: memory.clone(), ..Limits::default() };
-    let test = Secured::on(World::new(), PORT, limits, sasl_only(Some(SESSION)));
+    let test = Secured::on(SteppedWorld::new(), PORT, limits, sasl_only(Some(SESSION)));
     let announce = |after_handshake: bool, len: u32| {
         let raw = test.raw();
         if after_handshake {
@@ -215,7 +215,7 @@ fn frames_before_the_login_are_limited_and_have_their_own_memory() {
 #[test]
 fn the_oldest_unauthenticated_connection_makes_room_first() {
     let limits = Limits { max_connections: 3, ..Limits::default() };
-    let test = Secured::on(World::new(), PORT, limits, sasl_only(None));
+    let test = Secured::on(SteppedWorld::new(), PORT, limits, sasl_only(None));
     let idle = test.ann();
     test.world.advance(Duration::from_secs(20));
     let (oldest, younger) = (test.raw(), test.raw());
@@ -231,7 +231,7 @@ fn the_oldest_unauthenticated_connection_makes_room_first() {
 
 #[test]
 fn unauthenticated_connections_keep_neither_clients_nor_brokers_out_of_a_node() {
-    let world = World::new();
+    let world = SteppedWorld::new();
     let quotas = ConnectionQuotas::new(&world.runtime(), ConnectionLimits { max: 2, ..Default::default() });
     let limits = Limits { quotas: Some(quotas), ..Limits::default() };
     let clients = Secured::on(world.clone(), PORT, limits.clone(), sasl_only(None));

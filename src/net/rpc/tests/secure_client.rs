@@ -10,9 +10,9 @@ use milena_runtime::io::AsyncWriteExt;
 use milena_wire::Records;
 use milena_wire::messages::metadata_request::MetadataRequest;
 use milena_wire::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use milena_world::SteppedWorld;
 
 use crate::secured::{PORT, Secured, TRUST, Users, assert_logged, log, sasl, sasl_only, tls};
-use crate::support::World;
 
 type Pair = (&'static str, &'static str);
 
@@ -36,7 +36,7 @@ const BEARER: [Pair; 2] = [
 
 /// A listener with TLS, these settings, and SASL if `with_sasl`.
 fn with_tls(settings: &[Pair], with_sasl: bool) -> Secured {
-    let world = World::new();
+    let world = SteppedWorld::new();
     let sasl = with_sasl.then(|| sasl(Arc::default(), None));
     let security = ListenerSecurity { tls: Some(tls(&world, settings)), sasl, ..Default::default() };
     Secured::on(world, PORT, Limits::default(), security)
@@ -101,6 +101,7 @@ fn the_client_checks_the_certificate_of_the_server() {
     let other = ("ssl.truststore.certificates", include_str!("certificates/other-ca.crt"));
     let untrusted = refusal(&test, "localhost", &[&[SSL, other]]);
     assert!(untrusted.contains("localhost:9092") && untrusted.contains("trust"), "{untrusted}");
+    test.world.world().alias("elsewhere", test.world.node());
     let misnamed = refusal(&test, "elsewhere", &[&[SSL, TRUST]]);
     assert!(misnamed.contains("ssl.endpoint.identification.algorithm"), "{misnamed}");
     assert_eq!(test.calls(), [""; 0]);

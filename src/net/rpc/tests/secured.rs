@@ -29,8 +29,7 @@ use milena_wire::messages::sasl_authenticate_response::SaslAuthenticateResponse;
 use milena_wire::messages::sasl_handshake_request::SaslHandshakeRequest;
 use milena_wire::messages::sasl_handshake_response::SaslHandshakeResponse;
 use milena_wire::{ApiKey, Piece, Str, frame};
-
-use crate::support::{Side, World};
+use milena_world::{Side, SteppedWorld};
 
 pub const PORT: u16 = 9092;
 /// `connection.failed.authentication.delay.ms`.
@@ -157,7 +156,7 @@ pub fn sasl_only(max_reauth: Option<Duration>) -> ListenerSecurity {
 pub const TRUST: (&str, &str) = ("ssl.truststore.certificates", include_str!("certificates/ca.crt"));
 
 /// The server's certificate, with `more` settings.
-pub fn tls(world: &World, more: &[(&str, &str)]) -> TlsAcceptor {
+pub fn tls(world: &SteppedWorld, more: &[(&str, &str)]) -> TlsAcceptor {
     let key = ("ssl.keystore.key", include_str!("certificates/server.key"));
     let chain = ("ssl.keystore.certificate.chain", include_str!("certificates/server.crt"));
     let settings = TlsSettings::from_properties(&properties(&[&[key, chain, TRUST], more].concat())).unwrap();
@@ -166,7 +165,7 @@ pub fn tls(world: &World, more: &[(&str, &str)]) -> TlsAcceptor {
 }
 
 pub struct Secured {
-    pub world: World,
+    pub world: SteppedWorld,
     pub service: Arc<Recorder>,
     pub server: Server,
     port: u16,
@@ -174,13 +173,13 @@ pub struct Secured {
 
 impl Secured {
     pub fn new(security: ListenerSecurity) -> Secured {
-        Secured::on(World::new(), PORT, Limits::default(), security)
+        Secured::on(SteppedWorld::new(), PORT, Limits::default(), security)
     }
 
-    pub fn on(world: World, port: u16, limits: Limits, security: ListenerSecurity) -> Secured {
+    pub fn on(world: SteppedWorld, port: u16, limits: Limits, security: ListenerSecurity) -> Secured {
         capture_log();
         let runtime = world.runtime();
-        let listener = world.run(async move { runtime.network.listen("localhost", port).await.unwrap() });
+        let listener = world.run(runtime.network.listen("localhost", port)).unwrap();
         let service = Arc::new(Recorder {
             runtime: world.runtime(),
             calls: Mutex::default(),
@@ -198,7 +197,7 @@ impl Secured {
 
     pub fn raw(&self) -> Raw {
         let (runtime, port) = (self.world.runtime(), self.port);
-        let open = self.world.run(async move { runtime.network.connect("localhost", port).await.unwrap() });
+        let open = self.world.run(runtime.network.connect("localhost", port)).unwrap();
         self.world.settle();
         Raw { world: self.world.clone(), side: self.world.sides(port).pop().unwrap(), _open: open }
     }
@@ -228,7 +227,7 @@ impl Secured {
 
 /// A connection that the test writes and reads by hand.
 pub struct Raw {
-    world: World,
+    world: SteppedWorld,
     pub side: Side,
     _open: Connection,
 }

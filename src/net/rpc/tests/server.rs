@@ -5,11 +5,10 @@ use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use crate::support::{Side, TestFile, World};
 use bytes::Bytes;
 use milena_rpc::{Call, FileRange, Limits, Reply, Request, RequestMemory, Response, Server, Service, serve};
 use milena_runtime::sync::oneshot;
-use milena_runtime::{BoxFuture, Connection};
+use milena_runtime::{BoxFuture, Connection, File, Open};
 use milena_wire::messages::api_versions_request::ApiVersionsRequest;
 use milena_wire::messages::api_versions_response::{ApiVersion, ApiVersionsResponse};
 use milena_wire::messages::fetch_request::FetchRequest;
@@ -21,6 +20,7 @@ use milena_wire::messages::metadata_response::MetadataResponse;
 use milena_wire::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use milena_wire::messages::produce_response::ProduceResponse;
 use milena_wire::{ApiKey, Piece, Records, Str, frame};
+use milena_world::{Side, SteppedWorld};
 
 /// A scripted service. Produce is sequenced at once and answered when the test says so. Metadata is sequenced
 /// when the test says so. ListOffsets is a barrier that is answered when the test says so. Fetch answers with
@@ -35,6 +35,8 @@ struct Script {
     keeps: bool,
     /// The number of APIs in the answer to ApiVersions. Each has 7 bytes.
     wide: usize,
+    /// The file of which Fetch sends a range.
+    file: Option<Arc<dyn File>>,
     events: Mutex<Vec<&'static str>>,
 }
 
@@ -100,7 +102,7 @@ impl Service for Script {
                     Reply::of(&request, &MetadataResponse::default()).into()
                 }
                 ApiKey::Fetch => {
-                    let file = Arc::new(TestFile(Bytes::from((0..100).collect::<Vec<u8>>())));
+                    let file = self.file.clone().expect("the test has a file");
                     let records = Records::from_pieces(vec![Piece::Hole { id: 0, len: 50 }]);
                     let data = PartitionData { records: Some(records), ..PartitionData::default() };
                     let topic = FetchableTopicResponse { partitions: vec![data], ..Default::default() };
@@ -129,7 +131,7 @@ impl Service for Script {
 }
 
 struct Test {
-    world: World,
+    world: SteppedWorld,
     script: Arc<Script>,
     server: Server,
 }
@@ -140,10 +142,15 @@ impl Test {
     }
 
     fn with(script: Script, limits: Limits) -> Test {
-        let world = World::new();
+        let world = SteppedWorld::new();
         let runtime = world.runtime();
-        let listener = world.run(async move { runtime.network.listen("localhost", 9092).await.unwrap() });
-        let script = Arc::new(script);
+        let listener = world.run(runtime.network.listen("localhost", 9092)).unwrap();
+
+        world.node().disk("/data").write_durable("numbers", &Vec::from_iter(0..100));
+        let disk = world.run(runtime.storage.mount("/data")).unwrap();
+        let file = world.run(disk.open("numbers", Open::Read)).unwrap();
+
+        let script = Arc::new(Script { file: Some(file), ..script });
         let server = serve(&world.runtime(), "PLAINTEXT", listener, script.clone(), limits);
         Test { world, script, server }
     }
@@ -151,7 +158,7 @@ impl Test {
     /// Opens a connection, which stays open as long as the first half of the pair exists.
     fn connect(&self) -> (Connection, Side) {
         let runtime = self.world.runtime();
-        let ours = self.world.run(async move { runtime.network.connect("localhost", 9092).await.unwrap() });
+        let ours = self.world.run(runtime.network.connect("localhost", 9092)).unwrap();
         self.world.settle();
         (ours, self.world.sides(9092).pop().expect("just connected"))
     }

@@ -5,9 +5,9 @@ use std::time::Duration;
 use milena_rpc::{Limits, ListenerSecurity, RpcError};
 use milena_wire::messages::metadata_request::MetadataRequest;
 use milena_wire::messages::produce_request::ProduceRequest;
+use milena_world::SteppedWorld;
 
 use crate::secured::{PORT, Raw, Secured, encoded};
-use crate::support::World;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -23,7 +23,7 @@ fn muted(test: &Secured) -> Raw {
 #[test]
 fn a_muted_connection_starts_no_request_and_is_not_idle() {
     let limits = Limits { idle: 5 * SECOND, ..Limits::default() };
-    let test = Secured::on(World::new(), PORT, limits, ListenerSecurity::default());
+    let test = Secured::on(SteppedWorld::new(), PORT, limits, ListenerSecurity::default());
     let raw = muted(&test);
     test.world.advance(19 * SECOND);
     assert!(test.calls().is_empty() && test.raw().is_served());
@@ -34,7 +34,7 @@ fn a_muted_connection_starts_no_request_and_is_not_idle() {
 #[test]
 fn a_muted_connection_with_a_full_buffer_is_closed_as_idle() {
     let limits = Limits { idle: 5 * SECOND, ..Limits::default() };
-    let test = Secured::on(World::new(), PORT, limits, ListenerSecurity::default());
+    let test = Secured::on(SteppedWorld::new(), PORT, limits, ListenerSecurity::default());
     let raw = muted(&test);
     raw.push(&encoded(12, &MetadataRequest::default()).repeat(5000));
     test.world.advance(4 * SECOND);

@@ -1,5 +1,5 @@
 //! Tests of the controller on a log that each test controls: it commits, rejects appends and changes the
-//! leader. The tasks are polled by hand, and time passes only when a test says so.
+//! leader. Tasks run and time passes only when a test says so.
 
 #![allow(clippy::disallowed_types, reason = "a test world may hold a bare lock")]
 
@@ -14,17 +14,15 @@ use milena_metadata::{
     CommittedReply, ConfigRules, Image, Reply, Request, Settings, TopicConfigEntry, supported_features,
 };
 use milena_metalog::{AppendError, Leadership, MetaEvent, NotLeader};
+use milena_runtime::BoxFuture;
 use milena_runtime::sync::mpsc;
-use milena_runtime::{
-    BoxFuture, Clock, Connection, Disk, Entropy, Entry, Lane, Listener, Network, Runtime, Storage, Task,
-    TaskHandle, Tasks, io,
-};
 use milena_types::{ErrorCode, Instant, LeaderEpoch, NodeId, Offset, Timestamp, Uuid};
 use milena_wire::Str;
 use milena_wire::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use milena_wire::messages::broker_registration_request::{BrokerRegistrationRequest, Feature};
 use milena_wire::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
 use milena_wire::metadata_record::MetadataRecord;
+use milena_world::SteppedWorld;
 
 use crate::port::{Log, Subscription};
 use crate::{Answer, Controller, NotController};
@@ -73,8 +71,6 @@ fn settings() -> Settings {
 }
 
 struct State {
-    now: Instant,
-    tasks: Vec<BoxFuture<'static, ()>>,
     /// The uncommitted batches with their offsets.
     appended: Vec<(Offset, Vec<MetadataRecord>)>,
     /// The log end offset.
@@ -86,14 +82,22 @@ struct State {
     too_large: Option<&'static str>,
     /// Whether appends hang, as on a hanging disk.
     hangs: bool,
-    random: u64,
     follower: Option<mpsc::UnboundedReceiver<MetaEvent>>,
 }
 
-/// A log, a clock and tasks that the test controls.
-#[derive(Clone)]
+/// A log that the test controls.
+struct TestLog(Mutex<State>);
+
+impl TestLog {
+    fn with<R>(&self, enter: impl FnOnce(&mut State) -> R) -> R {
+        enter(&mut self.0.lock().expect("the lock is not poisoned"))
+    }
+}
+
+/// The surroundings of a controller.
 struct World {
-    state: Arc<Mutex<State>>,
+    stepped: SteppedWorld,
+    log: Arc<TestLog>,
     events: mpsc::UnboundedSender<MetaEvent>,
 }
 
@@ -101,8 +105,6 @@ impl World {
     fn new() -> (World, Controller) {
         let (events, follower) = mpsc::unbounded_channel();
         let state = State {
-            now: Instant(1),
-            tasks: Vec::new(),
             appended: Vec::new(),
             end: Offset(1),
             epoch: LeaderEpoch(0),
@@ -110,37 +112,20 @@ impl World {
             records_max: usize::MAX,
             too_large: None,
             hangs: false,
-            random: 1,
             follower: Some(follower),
         };
-        let world = World { state: Arc::new(Mutex::new(state)), events };
-        let controller =
-            Controller::start_on(&world.runtime(), NodeId(1), Arc::new(world.clone()), settings());
-        (world, controller)
+        let stepped = SteppedWorld::new();
+        let log = Arc::new(TestLog(Mutex::new(state)));
+        let controller = Controller::start_on(&stepped.runtime(), NodeId(1), log.clone(), settings());
+        (World { stepped, log, events }, controller)
     }
 
     fn with<R>(&self, enter: impl FnOnce(&mut State) -> R) -> R {
-        enter(&mut self.state.lock().expect("the lock is not poisoned"))
+        self.log.with(enter)
     }
 
-    fn runtime(&self) -> Runtime {
-        Runtime {
-            clock: Arc::new(self.clone()),
-            network: Arc::new(Nothing),
-            storage: Arc::new(Nothing),
-            tasks: Arc::new(self.clone()),
-            entropy: Arc::new(self.clone()),
-            interleave: None,
-        }
-    }
-
-    /// Polls all tasks until they make no more progress.
     fn settle(&self) {
-        for _ in 0..200 {
-            let mut tasks = self.with(|state| std::mem::take(&mut state.tasks));
-            tasks.retain_mut(|task| poll(task.as_mut()).is_pending());
-            self.with(|state| state.tasks.append(&mut tasks));
-        }
+        self.stepped.settle();
     }
 
     fn set_leader(&self, epoch: i32, leader: Option<i32>) {
@@ -172,8 +157,7 @@ impl World {
     }
 
     fn pass(&self, span: Duration) {
-        self.with(|state| state.now = state.now.after(span));
-        self.settle();
+        self.stepped.jump(span);
     }
 
     fn call(&self, controller: &Controller, request: Request) -> BoxFuture<'static, Answer> {
@@ -443,7 +427,7 @@ impl Subscription for Reader {
     }
 }
 
-impl Log for World {
+impl Log for TestLog {
     fn append(
         &self,
         epoch: LeaderEpoch,
@@ -480,69 +464,6 @@ impl Log for World {
     }
     fn subscribe(&self) -> Box<dyn Subscription> {
         Box::new(Reader(self.with(|state| state.follower.take()).expect("there is one subscriber")))
-    }
-}
-
-impl Clock for World {
-    fn now(&self) -> Instant {
-        self.with(|state| state.now)
-    }
-    fn wall(&self) -> Timestamp {
-        Timestamp(0)
-    }
-    fn sleep_until(&self, at: Instant) -> BoxFuture<'static, ()> {
-        let world = self.clone();
-        Box::pin(std::future::poll_fn(move |_| match world.now() >= at {
-            true => Poll::Ready(()),
-            false => Poll::Pending,
-        }))
-    }
-}
-
-impl Tasks for World {
-    fn spawn(&self, _: Lane, _: &'static str, future: BoxFuture<'static, ()>) -> Task {
-        self.with(|state| state.tasks.push(future));
-        Task(Box::new(Nothing))
-    }
-    fn blocking(&self, job: Box<dyn FnOnce() + Send>) -> BoxFuture<'static, ()> {
-        job();
-        Box::pin(std::future::ready(()))
-    }
-}
-
-impl Entropy for World {
-    fn next_u64(&self) -> u64 {
-        self.with(|state| {
-            state.random = state.random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-            state.random
-        })
-    }
-}
-
-struct Nothing;
-
-impl TaskHandle for Nothing {
-    fn abort(&self) {}
-    fn poll_done(&mut self, _: &mut Context<'_>) -> Poll<bool> {
-        Poll::Pending
-    }
-}
-
-impl Network for Nothing {
-    fn listen<'a>(&'a self, _: &'a str, _: u16) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
-        Box::pin(std::future::pending())
-    }
-    fn connect<'a>(&'a self, _: &'a str, _: u16) -> BoxFuture<'a, io::Result<Connection>> {
-        Box::pin(std::future::pending())
-    }
-}
-
-impl Storage for Nothing {
-    fn mount<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<Arc<dyn Disk>>> {
-        Box::pin(std::future::pending())
-    }
-    fn peek<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<Option<Vec<Entry>>>> {
-        Box::pin(std::future::pending())
     }
 }
 

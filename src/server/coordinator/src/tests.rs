@@ -1,4 +1,4 @@
-//! Tests of the runtime with a small core, on a log that each test controls. The tasks are polled by hand, and time
+//! Tests of the runtime with a small core, on a log that each test controls. Tasks run and time
 //! passes only when a test says so.
 
 mod board;

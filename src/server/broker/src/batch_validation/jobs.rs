@@ -1,4 +1,4 @@
-//! A runtime for tests that has blocking jobs and nothing else, and counts them.
+//! For tests: counts the blocking jobs of a runtime, and the cores that they occupy.
 
 use std::future::Future;
 use std::pin::pin;
@@ -6,11 +6,9 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
 use milena_runtime::sync::Semaphore;
-use milena_runtime::{
-    BoxFuture, Clock, Connection, Disk, Entropy, Entry, Lane, Listener, Network, Runtime, Storage, Task,
-    Tasks, io,
-};
-use milena_types::{Instant, Timestamp};
+use milena_runtime::{BoxFuture, Lane, Runtime, Task, Tasks};
+use milena_types::Timestamp;
+use milena_world::SteppedWorld;
 
 pub(crate) const NOW: Timestamp = Timestamp(1_700_000_000_000);
 
@@ -21,11 +19,12 @@ pub(crate) struct Jobs {
     pub(crate) cores: Arc<Semaphore>,
     /// A permit for each that was begun.
     begun: Semaphore,
+    world: SteppedWorld,
 }
 
 impl Tasks for Jobs {
-    fn spawn(&self, _lane: Lane, name: &'static str, _future: BoxFuture<'static, ()>) -> Task {
-        unreachable!("{name}")
+    fn spawn(&self, lane: Lane, name: &'static str, future: BoxFuture<'static, ()>) -> Task {
+        self.world.runtime().tasks.spawn(lane, name, future)
     }
 
     fn blocking(&self, job: Box<dyn FnOnce() + Send>) -> BoxFuture<'static, ()> {
@@ -53,55 +52,14 @@ impl Tasks for Jobs {
     }
 }
 
-struct Absent;
-
-impl Clock for Absent {
-    fn now(&self) -> Instant {
-        unreachable!()
-    }
-    fn wall(&self) -> Timestamp {
-        NOW
-    }
-    fn sleep_until(&self, at: Instant) -> BoxFuture<'static, ()> {
-        unreachable!("{at:?}")
-    }
-}
-
-impl Network for Absent {
-    fn listen<'a>(&'a self, host: &'a str, _port: u16) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
-        unreachable!("{host}")
-    }
-    fn connect<'a>(&'a self, host: &'a str, _port: u16) -> BoxFuture<'a, io::Result<Connection>> {
-        unreachable!("{host}")
-    }
-}
-
-impl Storage for Absent {
-    fn mount<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<Arc<dyn Disk>>> {
-        unreachable!("{path}")
-    }
-    fn peek<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<Option<Vec<Entry>>>> {
-        unreachable!("{path}")
-    }
-}
-
-impl Entropy for Absent {
-    fn next_u64(&self) -> u64 {
-        unreachable!()
-    }
-}
-
 /// The runtime, and what counts its jobs.
 pub(crate) fn runtime() -> (Runtime, Arc<Jobs>) {
-    let jobs = Arc::new(Jobs { cores: Arc::new(Semaphore::new(CORES)), begun: Semaphore::new(0) });
-    let runtime = Runtime {
-        clock: Arc::new(Absent),
-        network: Arc::new(Absent),
-        storage: Arc::new(Absent),
-        tasks: jobs.clone(),
-        entropy: Arc::new(Absent),
-        interleave: None,
-    };
+    let jobs = Arc::new(Jobs {
+        cores: Arc::new(Semaphore::new(CORES)),
+        begun: Semaphore::new(0),
+        world: SteppedWorld::new(),
+    });
+    let runtime = Runtime { tasks: jobs.clone(), ..jobs.world.runtime() };
     (runtime, jobs)
 }
 

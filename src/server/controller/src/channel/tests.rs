@@ -1,4 +1,4 @@
-//! A channel over connections in memory to controllers that hang, support no API, or lose the leadership
+//! A channel to controllers that hang, support no API, or lose the leadership
 //! between a reply and the next request.
 
 use std::future::pending;
@@ -18,29 +18,14 @@ use milena_wire::messages::describe_quorum_response::{DescribeQuorumResponse, Pa
 use milena_wire::messages::envelope_request::EnvelopeRequest;
 use milena_wire::messages::envelope_response::EnvelopeResponse;
 use milena_wire::{ApiKey, frame};
+use milena_world::SteppedWorld;
 
 use super::*;
 use crate::Answer;
 use crate::principal_data::decode_identity;
 
-#[allow(
-    dead_code,
-    clippy::disallowed_types,
-    reason = "the tests use only a part of it, which may hold a bare lock"
-)]
-#[path = "../../../metalog/tests/support/network.rs"]
-mod network;
-#[allow(
-    dead_code,
-    clippy::disallowed_types,
-    reason = "the tests use only a part of it, which may hold a bare lock"
-)]
-#[path = "../../../metalog/tests/support/run.rs"]
-mod run;
-
-use network::{NodeNetwork, TestNetwork, port_of};
-
 const CONTROLLER: NodeId = NodeId(7);
+const PORT: u16 = 9093;
 const LIFE: Duration = Duration::from_secs(2);
 const PATIENCE: Duration = Duration::from_secs(5);
 
@@ -57,8 +42,7 @@ impl LeaderInfo for Leader {
     }
 
     fn leader_endpoints(&self) -> Vec<Endpoint> {
-        let leader = self.0.expect("there is a leader");
-        vec![Endpoint { name: "CONTROLLER".to_owned(), host: "there".to_owned(), port: port_of(leader) }]
+        vec![Endpoint { name: "CONTROLLER".to_owned(), host: "there".to_owned(), port: PORT }]
     }
 
     fn committed(&self) -> BoxFuture<'_, Option<Offset>> {
@@ -164,12 +148,14 @@ impl FaultyController {
 /// Sends a request over a channel to a controller with this behaviour. Returns the result and the time it
 /// took.
 fn send(behaviour: Behaviour, request: Request) -> (Result<CommittedReply, Unreachable>, Duration) {
-    let (world, network) = (run::World::new(1), TestNetwork::default());
-    let at =
-        |own| Runtime { network: Arc::new(NodeNetwork { own, network: network.clone() }), ..world.runtime() };
-    let (there, here) = (at(CONTROLLER), at(NodeId(1)));
-    world.block_on(async {
-        let listener = there.network.listen("there", port_of(CONTROLLER)).await.expect("the port is free");
+    let world = SteppedWorld::new();
+    let here = world.runtime();
+    let controller = world.world().node("there");
+    controller.boot_idle();
+    let there = controller.runtime().expect("it is up");
+
+    world.run(async {
+        let listener = there.network.listen("there", PORT).await.expect("the port is free");
         let service = Arc::new(FaultyController { behaviour, describe_requests: there.shared(0) });
         let _server: Server = milena_rpc::serve(&there, "CONTROLLER", listener, service, Limits::default());
         let channel = Channel::with(&here, config(), Arc::new(Leader(Some(CONTROLLER), false)), None);
@@ -242,10 +228,10 @@ impl LocalController for Hung {
 
 #[test]
 fn the_local_controller_has_the_same_deadline() {
-    let world = run::World::new(1);
+    let world = SteppedWorld::new();
     let runtime = world.runtime();
     let channel =
         Channel::with(&runtime, config(), Arc::new(Leader(Some(NodeId(1)), true)), Some(Arc::new(Hung)));
-    let answered = world.block_on(runtime.timeout(2 * PATIENCE, channel.send(heartbeat(), None, PATIENCE)));
+    let answered = world.run(runtime.timeout(2 * PATIENCE, channel.send(heartbeat(), None, PATIENCE)));
     assert_eq!(answered.expect("the channel gives up"), Err(Unreachable::Late));
 }

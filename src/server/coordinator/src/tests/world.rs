@@ -1,4 +1,4 @@
-//! A log, a clock and tasks that the test controls.
+//! A log that the test controls, in a world where tasks run and time passes only when the test says so.
 
 #![allow(clippy::disallowed_types, reason = "a test world may hold a bare lock")]
 
@@ -10,11 +10,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use milena_batch::{Batch, Compression};
-use milena_runtime::{
-    BoxFuture, Clock, Connection, Disk, Entropy, Entry, Lane, Listener, Network, Runtime, Storage, Task,
-    TaskHandle, Tasks, io,
-};
-use milena_types::{Instant, LeaderEpoch, Offset, Timestamp};
+use milena_runtime::{BoxFuture, Signal};
+use milena_types::{LeaderEpoch, Offset};
+use milena_world::SteppedWorld;
 
 use super::board::{Asked, Rules};
 use crate::{Answer, Coordinator, History, Log, LogError, Settings};
@@ -23,8 +21,6 @@ pub type Board = Coordinator<Rules>;
 pub type Pending = BoxFuture<'static, Answer<Rules>>;
 
 pub struct State {
-    pub now: Instant,
-    tasks: Vec<BoxFuture<'static, ()>>,
     /// The batches with their first offsets.
     pub log: Vec<(Offset, Bytes)>,
     pub end: Offset,
@@ -46,7 +42,12 @@ pub struct State {
 }
 
 #[derive(Clone)]
-pub struct World(Arc<Mutex<State>>);
+pub struct World {
+    stepped: SteppedWorld,
+    state: Arc<Mutex<State>>,
+    /// Raised whenever the test may have changed the state.
+    changed: Arc<Signal>,
+}
 
 pub fn poll<T>(future: Pin<&mut (dyn Future<Output = T> + Send)>) -> Poll<T> {
     future.poll(&mut Context::from_waker(Waker::noop()))
@@ -55,9 +56,7 @@ pub fn poll<T>(future: Pin<&mut (dyn Future<Output = T> + Send)>) -> Poll<T> {
 impl World {
     /// A world with a coordinator that serves.
     pub fn serving() -> (World, Board) {
-        let world = World(Arc::new(Mutex::new(State {
-            now: Instant(1),
-            tasks: Vec::new(),
+        let state = State {
             log: Vec::new(),
             end: Offset(0),
             committed: Offset(0),
@@ -71,14 +70,19 @@ impl World {
             loads: 0,
             jobs: Vec::new(),
             version: 0,
-        })));
+        };
+        let world = World {
+            stepped: SteppedWorld::new(),
+            state: Arc::new(Mutex::new(state)),
+            changed: Arc::default(),
+        };
         let board = world.start();
         world.settle();
         (world, board)
     }
 
     pub fn with<R>(&self, enter: impl FnOnce(&mut State) -> R) -> R {
-        enter(&mut self.0.lock().expect("the lock is not poisoned"))
+        enter(&mut self.state.lock().expect("the lock is not poisoned"))
     }
 
     /// Starts a coordinator in the current epoch.
@@ -86,24 +90,14 @@ impl World {
         let settings = Settings { commit_timeout: super::COMMIT_TIMEOUT, compression: Compression::None };
         let epoch = self.with(|state| state.epoch);
         let log = Arc::new(EpochLog { world: self.clone(), epoch, seen: Mutex::new(0) });
-        let runtime = Runtime {
-            clock: Arc::new(self.clone()),
-            network: Arc::new(Nothing),
-            storage: Arc::new(Nothing),
-            tasks: Arc::new(self.clone()),
-            entropy: Arc::new(Nothing),
-            interleave: None,
-        };
+        let runtime = self.stepped.runtime();
         Coordinator::start(&runtime, "board-0", Arc::new(Rules { jobs: self.clone() }), log, settings)
     }
 
-    /// Polls all tasks until they make no more progress.
+    /// Runs all tasks until they make no more progress.
     pub fn settle(&self) {
-        for _ in 0..100 {
-            let mut tasks = self.with(|state| std::mem::take(&mut state.tasks));
-            tasks.retain_mut(|task| poll(task.as_mut()).is_pending());
-            self.with(|state| state.tasks.append(&mut tasks));
-        }
+        self.changed.raise();
+        self.stepped.settle();
     }
 
     /// Sends a request without giving the coordinator time.
@@ -140,8 +134,7 @@ impl World {
     }
 
     pub fn pass(&self, span: Duration) {
-        self.with(|state| state.now = state.now.after(span));
-        self.settle();
+        self.stepped.jump(span);
     }
 }
 
@@ -205,10 +198,10 @@ impl Log for EpochLog {
     }
 
     fn changed(&self) -> BoxFuture<'_, ()> {
-        Box::pin(std::future::poll_fn(|_| {
+        Box::pin(self.world.changed.until(|| {
             let version = self.world.with(|state| state.version);
             let mut seen = self.seen.lock().expect("the lock is not poisoned");
-            if std::mem::replace(&mut *seen, version) == version { Poll::Pending } else { Poll::Ready(()) }
+            std::mem::replace(&mut *seen, version) != version
         }))
     }
 }
@@ -231,11 +224,7 @@ impl History for Snapshot {
 
     fn read(&self, from: Offset) -> BoxFuture<'_, Result<Bytes, String>> {
         Box::pin(async move {
-            std::future::poll_fn(|_| match self.world.with(|state| state.reads_hang) {
-                true => Poll::Pending,
-                false => Poll::Ready(()),
-            })
-            .await;
+            self.world.changed.until(|| !self.world.with(|state| state.reads_hang)).await;
             if let Some(reason) = self.world.with(|state| state.unreadable) {
                 return Err(reason.to_owned());
             }
@@ -243,65 +232,5 @@ impl History for Snapshot {
             let parts = self.batches.iter().filter(|(base, _)| *base >= from).take(2);
             Ok(Bytes::from(parts.map(|(_, bytes)| &bytes[..]).collect::<Vec<_>>().concat()))
         })
-    }
-}
-
-impl Clock for World {
-    fn now(&self) -> Instant {
-        self.with(|state| state.now)
-    }
-    fn wall(&self) -> Timestamp {
-        Timestamp(0)
-    }
-    fn sleep_until(&self, at: Instant) -> BoxFuture<'static, ()> {
-        let world = self.clone();
-        Box::pin(std::future::poll_fn(move |_| match world.now() >= at {
-            true => Poll::Ready(()),
-            false => Poll::Pending,
-        }))
-    }
-}
-
-impl Tasks for World {
-    fn spawn(&self, _: Lane, _: &'static str, future: BoxFuture<'static, ()>) -> Task {
-        self.with(|state| state.tasks.push(future));
-        Task(Box::new(Nothing))
-    }
-    fn blocking(&self, job: Box<dyn FnOnce() + Send>) -> BoxFuture<'static, ()> {
-        job();
-        Box::pin(std::future::ready(()))
-    }
-}
-
-struct Nothing;
-
-impl Entropy for Nothing {
-    fn next_u64(&self) -> u64 {
-        0
-    }
-}
-
-impl TaskHandle for Nothing {
-    fn abort(&self) {}
-    fn poll_done(&mut self, _: &mut Context<'_>) -> Poll<bool> {
-        Poll::Pending
-    }
-}
-
-impl Network for Nothing {
-    fn listen<'a>(&'a self, _: &'a str, _: u16) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
-        Box::pin(std::future::pending())
-    }
-    fn connect<'a>(&'a self, _: &'a str, _: u16) -> BoxFuture<'a, io::Result<Connection>> {
-        Box::pin(std::future::pending())
-    }
-}
-
-impl Storage for Nothing {
-    fn mount<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<Arc<dyn Disk>>> {
-        Box::pin(std::future::pending())
-    }
-    fn peek<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<Option<Vec<Entry>>>> {
-        Box::pin(std::future::pending())
     }
 }

@@ -47,8 +47,7 @@ use milena_wire::messages::offset_fetch_response::{
     OffsetFetchResponsePartitions, OffsetFetchResponseTopic, OffsetFetchResponseTopics,
 };
 use milena_wire::{ApiKey, Str, encode};
-
-use crate::support::World;
+use milena_world::SteppedWorld;
 
 /// The only topic, and its number of partitions.
 const TOPIC: &str = "orders";
@@ -461,7 +460,7 @@ impl Service for Node {
 
 /// Both brokers and a client.
 pub struct Test {
-    world: World,
+    world: SteppedWorld,
     brokers: Arc<Mutex<Brokers>>,
     pub client: Client,
 }
@@ -469,12 +468,12 @@ pub struct Test {
 impl Test {
     /// Starts the brokers with the groups that `prepare` adds.
     pub fn new(prepare: impl FnOnce(&mut Brokers)) -> Test {
-        let (world, brokers) = (World::new(), Arc::new(Mutex::new(Brokers::default())));
+        let (world, brokers) = (SteppedWorld::new(), Arc::new(Mutex::new(Brokers::default())));
         prepare(&mut brokers.lock().unwrap());
         for id in [1, 2] {
             let runtime = world.runtime();
             let port = 9000 + id as u16;
-            let listener = world.run(async move { runtime.network.listen("node", port).await.unwrap() });
+            let listener = world.run(runtime.network.listen("node", port)).unwrap();
             let node = Arc::new(Node { id, brokers: brokers.clone() });
             serve(&world.runtime(), "PLAINTEXT", listener, node, Limits::default());
         }

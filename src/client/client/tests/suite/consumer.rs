@@ -1,24 +1,16 @@
 //! Tests the consumer with two brokers in the same process, in virtual time.
 
-#![allow(clippy::disallowed_types, reason = "tests hold plain locks")]
-
-#[path = "support/consumer_brokers.rs"]
-mod consumer_brokers;
-#[path = "support/group.rs"]
-mod group;
-#[path = "../../../net/rpc/tests/support/mod.rs"]
-mod support;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use consumer_brokers::Brokers;
 use milena_client::{
     Assignor, Client, CommittedOffset, Consumer, ConsumerConfig, ConsumerError, ConsumerEvent,
     ConsumerRecord, Offset, OffsetReset, OffsetSpec, PartitionIndex, Timestamp, TopicName, TopicPartition,
 };
 use milena_types::LeaderEpoch;
+
+use crate::support::consumer_brokers::Brokers;
 
 const TOPIC: &str = "orders";
 

@@ -1,11 +1,6 @@
 //! Tests the client with brokers in the same process. They keep their logs in memory, move leaders, break
 //! connections and lose responses.
 
-#![allow(clippy::disallowed_types, reason = "tests hold plain locks")]
-
-#[path = "../../../net/rpc/tests/support/mod.rs"]
-mod support;
-
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex};
@@ -41,7 +36,7 @@ use milena_wire::messages::produce_response::{
     PartitionProduceResponse, ProduceResponse, TopicProduceResponse,
 };
 use milena_wire::{ApiKey, Records, Str};
-use support::World;
+use milena_world::{EPOCH_MS, SteppedWorld};
 
 const APIS: [ApiKey; 7] = [
     ApiKey::ApiVersions,
@@ -108,7 +103,7 @@ impl Cluster {
     }
 
     fn append(&mut self, at: (TopicId, i32), bytes: Bytes) -> (ErrorCode, i64) {
-        let batch = validate_produce(bytes, &ProduceRules::defaults(Timestamp(1_700_000_000_000)));
+        let batch = validate_produce(bytes, &ProduceRules::defaults(Timestamp(EPOCH_MS)));
         let batch = batch.expect("the client makes valid batches").pop().expect("one batch");
         let log = self.logs.entry(at).or_default();
         let same = log.iter().find(|old| {
@@ -264,19 +259,19 @@ impl Service for Node {
 }
 
 struct Test {
-    world: World,
+    world: SteppedWorld,
     cluster: Arc<Mutex<Cluster>>,
     client: Client,
     topic: TopicName,
 }
 
 fn test() -> Test {
-    let world = World::new();
+    let world = SteppedWorld::new();
     let cluster = Arc::new(Mutex::new(Cluster { leader: 1, ..Cluster::default() }));
     for id in [1, 2] {
         let runtime = world.runtime();
         let port = 9000 + id as u16;
-        let listener = world.run(async move { runtime.network.listen("node", port).await.unwrap() });
+        let listener = world.run(runtime.network.listen("node", port)).unwrap();
         let node = Arc::new(Node { id, cluster: cluster.clone() });
         serve(&world.runtime(), "PLAINTEXT", listener, node, Limits::default());
     }
@@ -343,7 +338,7 @@ impl Test {
 fn a_frozen_bootstrap_server_does_not_block_the_client() {
     let Test { world, .. } = test();
     let runtime = world.runtime();
-    let _frozen = world.run(async move { runtime.network.listen("node", 9003).await.unwrap() });
+    let _frozen = world.run(runtime.network.listen("node", 9003)).unwrap();
     let bootstrap = vec!["node:9003".parse().unwrap(), "node:9001".parse().unwrap()];
     let (client, begin) =
         (Client::new(&world.runtime(), bootstrap, ClientConfig::default()), world.runtime().clock.now());

@@ -40,9 +40,9 @@ use milena_wire::messages::offset_for_leader_epoch_response::{
     EpochEndOffset, OffsetForLeaderEpochResponse, OffsetForLeaderTopicResult,
 };
 use milena_wire::{ApiKey, Message, Records, Str};
+use milena_world::SteppedWorld;
 
-use crate::group::{Group, Later};
-use crate::support::World;
+use super::group::{Group, Later};
 
 const APIS: [ApiKey; 12] = [
     ApiKey::ApiVersions,
@@ -122,7 +122,7 @@ impl State {
 
 #[derive(Clone)]
 pub struct Brokers {
-    pub world: World,
+    pub world: SteppedWorld,
     state: Arc<Mutex<State>>,
     appended: Arc<Signal>,
 }
@@ -135,14 +135,13 @@ struct Node {
 
 impl Brokers {
     pub fn start() -> Brokers {
-        let world = World::new();
+        let world = SteppedWorld::new();
         let state = State { coordinator: 1, ..State::default() };
         let brokers = Brokers { world, state: Arc::new(Mutex::new(state)), appended: Arc::default() };
         for id in [1, 2] {
             let runtime = brokers.world.runtime();
             let port = 9000 + id as u16;
-            let listener =
-                brokers.world.run(async move { runtime.network.listen("node", port).await.unwrap() });
+            let listener = brokers.world.run(runtime.network.listen("node", port)).unwrap();
             let runtime = brokers.world.runtime();
             let node = Arc::new(Node { id, brokers: brokers.clone(), runtime: runtime.clone() });
             serve(&runtime, "PLAINTEXT", listener, node, Limits::default());

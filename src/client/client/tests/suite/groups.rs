@@ -1,20 +1,14 @@
 //! Tests the administration of groups with two brokers in the same process.
 
-#![allow(clippy::disallowed_types, reason = "tests hold plain locks")]
-
-#[path = "support/group_brokers.rs"]
-mod group_brokers;
-#[path = "../../../net/rpc/tests/support/mod.rs"]
-mod support;
-
 use std::collections::BTreeSet;
 
-use group_brokers::{Brokers, Fault, Group, Test, at};
 use milena_client::{
     CommittedOffset, GroupFilter, GroupState, GroupType, Isolation, Lag, MemberRef, OffsetSpec, PartitionLag,
 };
 use milena_types::{ErrorCode, Offset};
 use milena_wire::ApiKey;
+
+use crate::support::group_brokers::{Brokers, Fault, Group, Test, at};
 
 fn codes<T>(answers: milena_client::PerGroup<T>) -> Vec<(String, Option<ErrorCode>)> {
     let code = |answer: Result<T, milena_client::ClientError>| match answer {
