@@ -111,7 +111,7 @@ fn replies_reach_their_calls() {
     let client = connect(&world).unwrap();
     let (version, writes) =
         (client.versions().pick::<MetadataRequest>().unwrap(), world.sides(9092)[0].writes());
-    let answers = world.run(async move {
+    let answers = world.run(async {
         let mut pending = Vec::new();
         for topics in 0..20 {
             pending.push(client.start(version, &metadata(topics)).await.unwrap());

@@ -112,9 +112,11 @@ fn the_wrong_protocol_for_a_port_is_named_on_both_sides() {
     assert!(refusal(&with_tls(&[], false), "localhost", &[]).contains("the server uses TLS on this port"));
     assert_logged(&["WARN", "the client does not use TLS"]);
     let (open, sasl) = (Secured::new(ListenerSecurity::default()), Secured::new(sasl_only(None)));
-    for test in [&open, &sasl] {
+
+    // A SASL listener reads only the length of a frame. It closes with unread bytes, so its kernel sends a reset.
+    for (test, hint) in [(&open, "may not use TLS"), (&sasl, "connection reset")] {
         let error = test.client("localhost", &[SSL, TRUST]).unwrap_err();
-        assert!(error.to_string().contains("may not use TLS") && error.is_unsent(), "{error}");
+        assert!(error.to_string().contains(hint) && error.is_unsent(), "{error}");
         test.world.settle();
         assert_logged(&["WARN", "the other side uses TLS"]);
     }

@@ -494,11 +494,14 @@ fn a_client_returns_to_its_bootstrap_server_when_a_broker_demands_it() {
 
     // a single attempt shows what the demand leaves behind
     let at = [TopicPartition { topic: TopicName::new("orders").unwrap(), partition: PartitionIndex(0) }];
-    let known = world.run(async move {
-        client.refresh_metadata(&at).await.unwrap();
-        let _ = client.refresh_metadata(&at).await;
-        client.cluster().await
-    });
+    cluster.lock().unwrap().retired = None;
+    world.run(client.refresh_metadata(&at)).unwrap();
+
+    // that call chose its broker at random, and the next one goes to the other
+    let asked_last = cluster.lock().unwrap().asked.pop();
+    cluster.lock().unwrap().retired = Some(if asked_last == Some(1) { 2 } else { 1 });
+    let _ = world.run(client.refresh_metadata(&at));
+    let known = world.run(client.cluster());
     assert_eq!(known.brokers, BTreeMap::new());
 }
 
