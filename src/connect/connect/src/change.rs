@@ -8,9 +8,9 @@ use milena_connect_api::{Error, Result};
 
 use crate::assignment::TaskId;
 use crate::failure::{Failure, unavailable};
+use crate::inner::Inner;
 use crate::store::Entry;
 use crate::store::configs::{self, Configs};
-use crate::worker::Inner;
 
 /// No attempt begins after this time.
 const PATIENCE: Duration = Duration::from_secs(15);

@@ -11,11 +11,11 @@ use milena_connect_api::{Config, Error, Plugin, Problem, Result};
 use milena_runtime::Runtime;
 
 use crate::failure::unavailable;
+use crate::inner::Inner;
 use crate::own_secrets::path_in_url;
 use crate::secrets::Resolved;
 use crate::security::Role;
 use crate::settings::{ALLOWED_PATHS, WorkerConfig};
-use crate::worker::Inner;
 
 /// The kernel shows the environment, the memory and the open files of each process here.
 const SYSTEM_PATHS: [&str; 2] = ["/proc", "/sys"];

@@ -1,6 +1,6 @@
 //! The membership of a worker in its group, with the classic protocol. Tasks keep running during a rebalance.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,24 +17,15 @@ use milena_wire::messages::leave_group_request::LeaveGroupRequest;
 use milena_wire::messages::sync_group_request::{SyncGroupRequest, SyncGroupRequestAssignment};
 use serde::Serialize;
 
-use crate::assignment::{Assignment, Member, TaskId};
-use crate::worker::{self, Inner};
+use crate::assignment::{Assignment, Member};
+use crate::inner::{self, Inner};
+use crate::local::Membership;
 
 const PROTOCOL_TYPE: &str = "connect";
 /// Not one of Kafka Connect's: its workers would assign Java connectors to these, so a mixed group is refused.
 const PROTOCOL: &str = "milena";
 const BACKOFF: Duration = Duration::from_millis(300);
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// The result of a rebalance.
-pub(crate) struct Membership {
-    pub generation: i32,
-    pub is_leader: bool,
-    pub own: BTreeSet<TaskId>,
-    pub assignment: Assignment,
-    /// The version of the configurations up to which changes need no further rebalance.
-    version: i64,
-}
 
 struct Group {
     worker: Arc<Inner>,
@@ -50,7 +41,7 @@ struct Group {
 /// Keeps the membership until the worker stops and its tasks have ended.
 pub(crate) async fn run(worker: Arc<Inner>) {
     let mut group = Group {
-        client: worker::client(&worker.runtime, &worker.login, Lane::Control),
+        client: inner::client(&worker.runtime, &worker.login, Lane::Control),
         group_id: Str::copy_from(&worker.config.group),
         member_id: Str::default(),
         connection: None,

@@ -1,88 +1,21 @@
 //! Keeps the status topic equal to what this worker knows. It compares instead of logging events, so a record
 //! from a former owner that arrives late is soon replaced.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use milena_connect_api::Result;
 
-use crate::assignment::TaskId;
-use crate::group::Membership;
+use crate::inner::Inner;
+use crate::local::Membership;
 use crate::store::Entry;
 use crate::store::configs::{Connector, Target};
-use crate::store::statuses::{self, Phase, Status, Statuses};
-use crate::worker::Inner;
+use crate::store::statuses::{self, Phase, Status};
 
 /// The time between two writes that only add to logs.
 const LOG_INTERVAL: Duration = Duration::from_secs(1);
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
-
-/// What the tasks of this worker report.
-#[derive(Default)]
-pub(crate) struct Reports {
-    tasks: BTreeMap<TaskId, Status>,
-    /// The tasks whose log does not yet continue that of their last owner.
-    new: BTreeSet<TaskId>,
-    /// Topics that a connector uses and the status topic does not list, each with a task that found it.
-    pub topics: BTreeMap<(String, String), usize>,
-    pub is_urgent: bool,
-    has_changed: bool,
-}
-
-impl Reports {
-    pub fn add(&mut self, id: &TaskId, worker_id: &str) {
-        if !self.tasks.contains_key(id) {
-            self.tasks.insert(id.clone(), Status { worker_id: worker_id.to_owned(), ..Status::default() });
-            self.new.insert(id.clone());
-        }
-    }
-
-    pub fn retain(&mut self, keep: impl Fn(&TaskId) -> bool) {
-        self.tasks.retain(|id, _| keep(id));
-        self.new.retain(keep);
-    }
-
-    pub fn status(&self, id: &TaskId) -> Option<&Status> {
-        self.tasks.get(id)
-    }
-
-    pub fn set(&mut self, id: &TaskId, state: Phase, trace: Option<String>) {
-        if let Some(status) = self.tasks.get_mut(id) {
-            self.is_urgent |= (status.state, &status.trace) != (state, &trace);
-            (status.state, status.trace) = (state, trace);
-        }
-    }
-
-    pub fn log(&mut self, id: &TaskId, time: i64, message: String) {
-        if let Some(status) = self.tasks.get_mut(id) {
-            status.append(time, message);
-            self.has_changed = true;
-        }
-    }
-
-    /// The records that make `stored` agree with the reports of the tasks that `membership` assigns.
-    fn differences(&mut self, stored: &Statuses, membership: &Membership, now: i64) -> Vec<Entry> {
-        let mut entries = Vec::new();
-        for (id, status) in self.tasks.iter_mut().filter(|(id, _)| membership.own.contains(id)) {
-            let stored = stored.tasks.get(id);
-            if let Some(stored) = self.new.take(id).and(stored) {
-                for line in std::mem::replace(&mut status.log, stored.log.clone()) {
-                    status.append(line.time, line.message);
-                }
-            }
-            if stored != Some(status) {
-                entries.push(statuses::task(id, Some(status), membership.generation));
-            }
-        }
-        for (pair, task) in std::mem::take(&mut self.topics) {
-            if !stored.topics.contains(&pair) {
-                entries.push(statuses::topic(&pair.0, &pair.1, Some((task, now))));
-            }
-        }
-        entries
-    }
-}
 
 pub(crate) async fn run(worker: Arc<Inner>) {
     let mut checked = worker.runtime.clock.now();

@@ -6,17 +6,11 @@ use std::sync::Arc;
 use milena_runtime::Lane;
 
 use crate::assignment::TaskId;
-use crate::store::configs::{Connector, Restart, Target};
+use crate::inner::Inner;
+use crate::local::{Local, Running, Stop};
+use crate::store::configs::{Connector, Restart};
 use crate::store::statuses::Phase;
-use crate::task::{Stop, Task};
-use crate::worker::{Inner, Local};
-
-/// A task that has not ended.
-pub(crate) struct Running {
-    version: i64,
-    target: Target,
-    stop: Arc<Stop>,
-}
+use crate::task::Task;
 
 /// Runs until the worker stops.
 pub(crate) async fn run(worker: Arc<Inner>) {

@@ -4,7 +4,7 @@ use milena_client::SecuritySettings;
 use milena_connect_api::{Config, Open, Plugin, Validator};
 use milena_connect_convert::{Effect, effect};
 
-use crate::validate::common_keys;
+use crate::keys::common_keys;
 
 /// The most keys of a connector that are checked. Each check may read a long list of aliases.
 const KEYS_MAX: usize = 1000;

@@ -8,11 +8,10 @@ use milena_types::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::call::{
-    Call, Core, Decision, Entry, LATEST, fields, from_json, patched, reply, store, version_number,
-};
+use crate::call::{Call, Decision, Entry, LATEST, fields, from_json, patched, reply, store, version_number};
 use crate::contract::is_name;
 use crate::error::{ApiError, Code, Result};
+use crate::machine::Core;
 use crate::rule::Rule;
 use crate::subject::{self, TENANT};
 

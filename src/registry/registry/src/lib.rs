@@ -9,6 +9,7 @@ mod call;
 mod contract;
 mod error;
 mod keys;
+mod machine;
 mod rule;
 mod schemas;
 mod service;

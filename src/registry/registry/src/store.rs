@@ -11,8 +11,9 @@ use milena_runtime::Runtime;
 use milena_runtime::sync::Mutex;
 use milena_types::{ErrorCode, Offset, TopicId};
 
-use crate::call::{Call, Core, Decision, Entry};
+use crate::call::{Call, Decision, Entry};
 use crate::error::{ApiError, Code};
+use crate::machine::Core;
 use crate::topic::{Topic, TopicError};
 
 /// How long a request waits for the end of the topic before it is answered from memory, if it can be.

@@ -12,9 +12,10 @@ use milena_types::Timestamp;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
-use crate::call::{Call, Core, Entry};
+use crate::call::{Call, Entry};
 use crate::error::{Code, Result};
 use crate::keys::Keys;
+use crate::machine::Core;
 use crate::schemas::Schemas;
 
 const SCHEMAS: &str = include_str!("../tests/schemas.txt");

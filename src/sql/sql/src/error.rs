@@ -30,6 +30,14 @@ impl Error {
     pub(crate) fn new(message: impl Into<String>) -> Error {
         SqlError::new(Default::default(), message).into()
     }
+
+    /// The same error, with the place where it happened before its message.
+    pub(crate) fn within(self, place: &str) -> Error {
+        match self {
+            Error::Unavailable(reason) => Error::Unavailable(format!("{place}: {reason}")),
+            error => Error::new(format!("{place}: {error}")),
+        }
+    }
 }
 
 /// Returns an error, at a position if one stands before a semicolon.

@@ -4,10 +4,10 @@ use bytes::Bytes;
 use milena_sql_core::ast::{self, ColumnRole, SourceKind};
 use milena_sql_core::{Env, SqlError, SqlType, Value, constant};
 
-use crate::catalogue::Source;
 use crate::error::{Error, Result, refuse};
 use crate::format::json_read::Parser;
 use crate::plan::{Row, RowWriter};
+use crate::source::Source;
 
 /// The names and types of the slots of a row.
 fn slot_type<'a>(source: &'a Source, name: &str) -> Option<(usize, &'a SqlType)> {

@@ -12,6 +12,7 @@
 //! server that reads it there.
 
 mod catalogue;
+mod cluster;
 mod error;
 mod format;
 mod harmless;
@@ -26,12 +27,13 @@ mod server;
 mod services;
 mod settings;
 mod shell;
+mod source;
 #[cfg(test)]
 mod tests;
 
 pub use error::Error;
 pub use query::{Event, ResultColumn};
 pub use sandbox::Sandbox;
-pub use server::{QueriesFile, Server};
-pub use settings::{Session, Settings};
+pub use server::Server;
+pub use settings::{QueriesFile, Session, Settings};
 pub use shell::{SCRIPT_DEPTH_MAX, Shell, statements};

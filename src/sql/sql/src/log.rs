@@ -14,8 +14,9 @@ use milena_runtime::sync::Mutex;
 use milena_runtime::{Shared, Signal};
 
 use crate::catalogue::{Applied, Catalogue, Command};
+use crate::cluster::Cluster;
 use crate::error::{Error, Result, refuse};
-use crate::services::{Cluster, Services};
+use crate::services::Services;
 
 const PARTITION: PartitionIndex = PartitionIndex(0);
 /// The outcomes of this many entries are kept.

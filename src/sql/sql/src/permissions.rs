@@ -7,11 +7,12 @@ use milena_access::Operation::{Alter, Delete, Describe, Read, Write};
 use milena_access::{Caller, Need, Operation, SubjectUse};
 use milena_sql_core::ast::{Name, Query, Show, Statement};
 
-use crate::catalogue::define::{declared, topic_name};
-use crate::catalogue::{Catalogue, Persistent};
+use crate::catalogue::define::declared;
+use crate::catalogue::{Catalogue, Persistent, inputs};
 use crate::error::Result;
 use crate::plan::Plan;
 use crate::settings::Properties;
+use crate::source::topic_name;
 
 /// What running `plan` needs.
 pub fn of_plan(plan: &Plan) -> Vec<Need> {
@@ -26,11 +27,6 @@ pub fn of_persistent(query: &Persistent) -> Vec<Need> {
 /// Nothing if there is no such source: the statement then fails, or does nothing.
 fn of_source(operation: Operation, name: &Name, catalogue: &Catalogue) -> Vec<Need> {
     Vec::from_iter(catalogue.sources.get(&name.text).map(|source| Need::topic(operation, &source.topic)))
-}
-
-/// The names of what `query` reads.
-pub fn inputs(query: &Query) -> impl Iterator<Item = &Name> {
-    [&query.from].into_iter().chain(query.joins.iter().map(|join| &join.right)).map(|relation| &relation.name)
 }
 
 /// Checked before a query is planned, because the errors of planning show columns.

@@ -9,12 +9,13 @@ use milena_sql_core::ast::{ColumnDefinition, ColumnRole, CreateSource, Name, Sou
 use milena_sql_core::{Field, Parsed, SqlType};
 use milena_streams::Topology;
 
-use crate::catalogue::{Applied, Catalogue, Command, Persistent, Source, define};
+use crate::catalogue::{Applied, Catalogue, Command, Persistent, define};
 use crate::error::{Result, refuse};
 use crate::format::{Format, KnownSchemas, Part, Writer, infer};
 use crate::plan::{KeyComparison, Plan, RowWriter, Surroundings, Target, topology};
 use crate::services::Services;
 use crate::settings::Properties;
+use crate::source::Source;
 
 /// A statement that is valid now.
 pub struct Prepared {

@@ -1,21 +1,13 @@
 //! What statements need from outside: topics, schemas and the time. A cluster provides it, or a sandbox.
 
-use std::collections::BTreeMap;
-use std::fmt::Display;
-use std::sync::Arc;
-
-use milena_access::{Caller, Need, Operation, SubjectUse};
-use milena_client::registry::{Registry, RegistryError, SchemaSource, Version};
-use milena_client::{Client, NewTopic, TopicInfo, TopicName};
-use milena_runtime::{BoxFuture, OffLane};
+use milena_access::Need;
+use milena_client::{NewTopic, TopicName};
+use milena_runtime::BoxFuture;
 use milena_schema::{Schema, SchemaId};
-use milena_sql_core::{Env, Stop};
-use milena_types::ErrorCode;
+use milena_sql_core::Env;
 
-use crate::catalogue::define::topic_name;
 use crate::error::{Error, Result};
 use crate::format::KnownSchemas;
-use crate::plan::{Problems, Surroundings};
 
 /// A reader forgets its schemas when it has this many.
 const KNOWN_SCHEMAS_MAX: usize = 1000;
@@ -46,139 +38,4 @@ pub async fn learn_schema(services: &dyn Services, id: SchemaId, known: &mut Kno
     }
     known.insert(id, found);
     Ok(())
-}
-
-/// The brokers and the registry. The clients have the server's login.
-#[derive(Clone)]
-pub struct Cluster {
-    pub client: Client,
-    pub registry: Option<Registry>,
-    /// As [`Services`], it does only what this user may.
-    pub caller: Caller,
-    /// Where statements compute, so that they do not hold up other tasks.
-    pub off_lane: OffLane,
-    /// The same for the queries that clients wait for.
-    pub client_queries: OffLane,
-    /// The same for the threads of persistent queries.
-    pub persistent_queries: OffLane,
-    /// Ends the expressions of one query.
-    pub stop: Option<Stop>,
-}
-
-impl Cluster {
-    /// The same cluster for the statements of `caller`.
-    pub fn for_caller(&self, caller: Caller) -> Arc<Cluster> {
-        Arc::new(Cluster { caller, ..self.clone() })
-    }
-
-    /// The same cluster for a query that `stop` ends.
-    pub fn stopped_by(&self, stop: Stop) -> Arc<Cluster> {
-        Arc::new(Cluster { stop: Some(stop), ..self.clone() })
-    }
-
-    /// The topics that the user may describe.
-    pub async fn topics(&self) -> Result<BTreeMap<TopicName, TopicInfo>> {
-        let mut topics = self.client.list_topics().await?.topics;
-        let need = |topic: &TopicName| Need::topic(Operation::Describe, topic);
-        let grants = self.caller.grants(&Vec::from_iter(topics.keys().map(need))).await?;
-        topics.retain(|topic, _| grants.allows(&need(topic)));
-        Ok(topics)
-    }
-
-    /// Fails unless one of `needs` is granted. `text` describes them.
-    async fn require_any(&self, needs: &[Need], text: impl Display) -> Result<()> {
-        let grants = self.caller.grants(needs).await?;
-        if needs.iter().any(|need| grants.allows(need)) {
-            Ok(())
-        } else {
-            Err(self.caller.forbid(text).into())
-        }
-    }
-
-    /// As in the registry, a schema may be read through any subject that has it.
-    async fn require_schema(&self, registry: &Registry, id: SchemaId) -> Result<()> {
-        if !self.caller.is_limited() {
-            return Ok(());
-        }
-        let subjects = registry.subjects(id).await?;
-        let needs = Vec::from_iter(subjects.iter().map(|subject| Need::subject(SubjectUse::Read, subject)));
-        self.require_any(&needs, format!("Describe on a topic that has the schema {id}")).await
-    }
-
-    /// For a query whose problems go to its client.
-    pub fn surroundings(self: &Arc<Self>) -> Surroundings {
-        Surroundings { services: self.clone(), problems: Problems::new(self.client.runtime(), None) }
-    }
-
-    pub fn registry(&self) -> Result<&Registry> {
-        let missing =
-            "This needs a Schema Registry. Set ksql.schema.registry.url in the settings of the server.";
-        self.registry.as_ref().ok_or_else(|| Error::new(missing))
-    }
-}
-
-impl Services for Cluster {
-    fn env(&self) -> Env {
-        let runtime = self.client.runtime();
-        Env::new(runtime.clock.wall().get(), runtime.entropy.next_u64()).stopped_by(self.stop.clone())
-    }
-
-    fn require(&self, needs: Vec<Need>) -> BoxFuture<'_, Result<()>> {
-        Box::pin(async move { Ok(self.caller.require(&needs).await?) })
-    }
-
-    fn topic<'a>(&'a self, name: &'a TopicName) -> BoxFuture<'a, Result<Option<(i32, i16)>>> {
-        Box::pin(async move {
-            self.require(vec![Need::topic(Operation::Describe, name)]).await?;
-            let partitions = match self.client.describe_topics(std::slice::from_ref(name)).await {
-                Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => None,
-                described => described?.topics.remove(name).map(|info| info.partitions),
-            };
-            Ok(partitions
-                .map(|all| (all.len() as i32, all.values().next().map_or(1, |it| it.replicas.len() as i16))))
-        })
-    }
-
-    fn create_topic(&self, topic: NewTopic) -> BoxFuture<'_, Result<()>> {
-        Box::pin(async move {
-            let own = Need::topic(Operation::Create, &topic_name(&topic.name)?);
-            self.require_any(&[own.clone(), Need::cluster(Operation::Create)], own).await?;
-            match self.client.create_topics(&[topic]).await?.pop().map(|created| created.result) {
-                Some(Err(error)) if error.code() != Some(ErrorCode::TopicAlreadyExists) => Err(error.into()),
-                _ => Ok(()),
-            }
-        })
-    }
-
-    fn schema(&self, id: SchemaId) -> BoxFuture<'_, Result<Schema>> {
-        Box::pin(async move {
-            // a reader waits for a registry that is not configured, since skipping would lose the record
-            let registry = self.registry().map_err(|error| Error::Unavailable(error.to_string()))?;
-            self.require_schema(registry, id).await?;
-            match registry.schema(id).await {
-                Err(
-                    error @ (RegistryError::Refused { status: 401 | 403, .. } | RegistryError::Answer(_)),
-                ) => Err(Error::Unavailable(format!("Schema Registry: {error}"))),
-                found => Ok(found?),
-            }
-        })
-    }
-
-    fn latest<'a>(&'a self, subject: &'a str) -> BoxFuture<'a, Result<Option<(i32, Schema)>>> {
-        Box::pin(async move {
-            self.require(vec![Need::subject(SubjectUse::Read, subject)]).await?;
-            match self.registry()?.version(subject, Version::Latest).await {
-                Err(RegistryError::Refused { status: 404, .. }) => Ok(None),
-                Err(error) => Err(error.into()),
-                Ok(found) => Ok(Some((found.id, self.registry()?.schema(SchemaId::Id(found.id)).await?))),
-            }
-        })
-    }
-
-    fn register<'a>(&'a self, subject: &'a str, schema: &'a Schema) -> BoxFuture<'a, Result<i32>> {
-        Box::pin(async move {
-            self.require(vec![Need::subject(SubjectUse::Register, subject)]).await?;
-            Ok(self.registry()?.register(subject, &SchemaSource::new(schema.format(), schema.text())).await?)
-        })
-    }
 }

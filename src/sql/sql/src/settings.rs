@@ -6,14 +6,14 @@ use std::time::Duration;
 use milena_access::AuthorizerSettings;
 use milena_client::TopicName;
 use milena_http::Url;
-use milena_sql_core::SqlError;
 use milena_sql_core::ast::Statement;
+use milena_sql_core::{Context, Parsed, SqlError, parse};
 use milena_streams::{Handler, StreamsConfig};
 
 use crate::error::{Error, Result, refuse};
 use crate::format::Format;
 use crate::harmless;
-use crate::server::QueriesFile;
+use crate::source::topic_name;
 
 /// Keys and values. Those of Streams have no prefix here.
 pub type Properties = BTreeMap<String, String>;
@@ -303,7 +303,7 @@ impl Settings {
     }
 
     pub(crate) fn command_topic(&self) -> Result<TopicName> {
-        crate::catalogue::define::topic_name(&format!("_confluent-ksql-{}_command_topic", self.service_id))
+        topic_name(&format!("_confluent-ksql-{}_command_topic", self.service_id))
     }
 
     /// The settings of a persistent query. It skips bad records itself; its start offsets are committed for it.
@@ -318,4 +318,46 @@ impl Settings {
         config.on_deserialization_error = Handler::Continue;
         Ok(config)
     }
+}
+
+/// The statements of `ksql.queries.file`.
+#[derive(Clone, Debug)]
+pub struct QueriesFile {
+    pub(crate) path: String,
+    pub(crate) statements: Vec<Parsed>,
+}
+
+impl QueriesFile {
+    /// Parses `script`, which was read from `path`. Fails for a statement that cannot be repeated at every start, and,
+    /// as ksqlDB does, if there is no persistent query.
+    pub fn new(path: &str, script: &str) -> Result<QueriesFile, Error> {
+        let statements = checked_statements(script).map_err(|error| error.within(path))?;
+        Ok(QueriesFile { path: path.to_owned(), statements })
+    }
+}
+
+fn checked_statements(script: &str) -> Result<Vec<Parsed>> {
+    let statements = parse(script, &Context::default())?;
+
+    let mut session = Session::default();
+    let mut has_query = false;
+    for parsed in &statements {
+        match &parsed.statement {
+            Statement::CreateAs(_) | Statement::InsertInto { .. } => has_query = true,
+            Statement::CreateSource(_)
+            | Statement::CreateType { .. }
+            | Statement::AssertTopic { .. }
+            | Statement::AssertSchema { .. } => {}
+            statement if session.apply(statement)? => {}
+            _ => {
+                refuse!(parsed.at; "A queries file can have only CREATE STREAM, TABLE and TYPE, INSERT INTO with a \
+                query, SET, UNSET, DEFINE, UNDEFINE, and ASSERT TOPIC and SCHEMA.")
+            }
+        }
+    }
+
+    if !has_query {
+        refuse!("It has no persistent query: no CREATE ... AS SELECT, and no INSERT INTO ... SELECT.");
+    }
+    Ok(statements)
 }

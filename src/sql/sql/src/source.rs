@@ -4,8 +4,9 @@ use milena_client::TopicName;
 use milena_sql_core::ast::{ColumnRole, SourceKind};
 use milena_sql_core::{Column, Field, SqlType, TimePattern};
 
-use crate::error::{Result, refuse};
-use crate::format::{Encoding, Part};
+use crate::error::{Error, Result, refuse};
+use crate::format::json_read::Wanted;
+use crate::format::{Encoding, Format, Part, TopicReader};
 
 /// A row starts with these: three always, and all five if the key has a window. The declared columns follow.
 pub const PSEUDO_COLUMNS: [&str; 5] = ["ROWTIME", "ROWPARTITION", "ROWOFFSET", "WINDOWSTART", "WINDOWEND"];
@@ -94,6 +95,10 @@ pub fn kind_name(kind: SourceKind) -> &'static str {
     if kind == SourceKind::Stream { "STREAM" } else { "TABLE" }
 }
 
+pub fn topic_name(text: &str) -> Result<TopicName> {
+    TopicName::new(text).map_err(|error| Error::new(format!("Invalid topic name {text:?}: {error}.")))
+}
+
 impl Source {
     pub fn first_slot(&self) -> usize {
         if self.window.is_some() { 5 } else { 3 }
@@ -128,6 +133,25 @@ impl Source {
 
     pub fn value_part(&self) -> Part {
         self.part(ColumnRole::Value, &self.value)
+    }
+
+    /// For a topic without a definition: a reader of the slots that are wanted.
+    pub fn topic_reader(&self, is_wanted: impl Fn(usize) -> bool) -> TopicReader {
+        let mut fields = Vec::new();
+        for (slot, column) in self.with_role(ColumnRole::Value) {
+            if is_wanted(slot) && self.whole_value != Some(slot) {
+                fields.push(Wanted { name: column.name.clone(), ty: column.ty.clone(), slot });
+            }
+        }
+
+        TopicReader {
+            name: self.topic.clone(),
+            format: self.value.format,
+            key: self.slots(ColumnRole::Key).into_iter().find(|slot| is_wanted(*slot)),
+            has_number_keys: self.key.format == Format::Kafka,
+            whole_value: self.whole_value.filter(|slot| is_wanted(*slot)),
+            fields,
+        }
     }
 
     /// All columns of a row, for a query that calls the source `alias`.

@@ -10,12 +10,13 @@ use bytes::Bytes;
 use milena_batch::{Header, Record};
 use milena_types::{Offset, Timestamp, TopicName};
 
+use crate::context::Counters;
 use crate::data::{Data, StreamRecord};
 use crate::error::{Fault, QueryError, StoreError, TaskError};
 use crate::operator::Operator;
 use crate::serdes::Codec;
 use crate::store::{Entry, MemoryStore, Store, StoreSpec};
-use crate::task::{Counters, Input, Progress, Task, TaskOptions};
+use crate::task::{Input, Progress, Task, TaskOptions};
 use crate::topology::Topology;
 use crate::window::{Windowed, millis};
 
@@ -176,7 +177,7 @@ impl TestDriver {
     fn source_codecs(&self, topic: &str) -> Option<[&Codec; 2]> {
         let global = self.topology.global_stores().iter().find(|spec| spec.topic == topic);
         global.map(|spec| [&spec.keys, &spec.values]).or_else(|| {
-            self.topology.0.nodes.iter().find_map(|node| match &node.operator {
+            self.topology.operators.iter().find_map(|operator| match operator {
                 Operator::Source(it) if it.topic.as_str() == topic => Some([&it.keys, it.values.codec()]),
                 _ => None,
             })
@@ -289,7 +290,7 @@ impl TestDriver {
 
     /// The records of a sink topic since the last call, parsed with the serdes of the sink.
     pub fn read<K: Data, V: Data>(&mut self, topic: &str) -> Result<Vec<StreamRecord<K, V>>, DriverError> {
-        let codecs = self.topology.0.nodes.iter().find_map(|node| match &node.operator {
+        let codecs = self.topology.operators.iter().find_map(|operator| match operator {
             Operator::Sink(sink) if sink.topic.as_str() == topic => Some([&sink.keys, sink.values.codec()]),
             _ => None,
         });

@@ -7,13 +7,12 @@ use std::time::Duration;
 
 use milena_client::{Client, ClientError, Cluster, Offset, TaskId, TopicName, TopicPartition};
 use milena_runtime::{Lane, Runtime, Shared, Task};
-use milena_streams_core::{StoreSpec, Subtopology, Topology};
+use milena_streams_core::{LimitsByTopic, StoreSpec, Subtopology, TopicLimits, Topology};
 
 use crate::config::Budget;
 use crate::control::Control;
 use crate::error::Setback;
 use crate::fetcher::Fetcher;
-use crate::limits::KnownLimits;
 use crate::metrics::Reports;
 use crate::state::State;
 use crate::{StreamsConfig, StreamsError};
@@ -38,6 +37,14 @@ pub(crate) struct Instance {
     pub(crate) limits: Shared<KnownLimits>,
     /// The committed offsets in repartition topics, below which the records have not been deleted yet.
     pub(crate) purgeable: Shared<BTreeMap<TopicPartition, Offset>>,
+}
+
+/// What the output topics and changelogs accept, as far as it was read.
+#[derive(Default)]
+pub(crate) struct KnownLimits {
+    pub(crate) by_topic: Arc<LimitsByTopic>,
+    /// For topics whose settings the user may not read: what the refusals of brokers suggest.
+    pub(crate) assumed: TopicLimits,
 }
 
 /// A task that only waits and changes memory. It ends when this is dropped.

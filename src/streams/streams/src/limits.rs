@@ -16,13 +16,6 @@ const RELOAD_INTERVAL: Duration = Duration::from_secs(60);
 /// The same after a result was skipped, since someone may be about to raise a limit.
 const RELOAD_INTERVAL_AFTER_SKIP: Duration = Duration::from_secs(2);
 
-#[derive(Default)]
-pub(crate) struct KnownLimits {
-    by_topic: Arc<LimitsByTopic>,
-    /// For topics whose settings the user may not read: what the refusals of brokers suggest.
-    assumed: TopicLimits,
-}
-
 fn limits_of(settings: &[ConfigSetting]) -> TopicLimits {
     let text = |name: &str| settings.iter().find(|setting| setting.name == name)?.value.as_deref();
     let bytes = |name: &str| text(name).and_then(|text| text.parse().ok()).unwrap_or(usize::MAX);

@@ -9,8 +9,7 @@ use milena_streams_core::Topology;
 
 use crate::control::Control;
 use crate::fetcher::Fetcher;
-use crate::instance::Instance;
-use crate::limits::KnownLimits;
+use crate::instance::{Instance, KnownLimits};
 use crate::metrics::{Reports, ThreadReport};
 use crate::state::{State, StateOptions};
 use crate::{Handler, Metrics, Status, StreamsConfig, StreamsError, restore, thread, topics};

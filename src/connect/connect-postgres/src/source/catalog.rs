@@ -1,7 +1,6 @@
 //! Reads the definitions of tables from the catalog of Postgres.
 
 use super::pgoutput::{Relation, RelationColumn};
-use super::publication::Readable;
 use super::settings::Settings;
 use super::table::{Column, Definition};
 use super::types::{Modes, TypeInfo, Types};
@@ -89,14 +88,9 @@ async fn types(connection: &mut Connection, columns: &[RelationColumn]) -> Resul
     Ok(types)
 }
 
-/// The columns that the table has now, as far as they may be read.
-pub async fn readable_columns(
-    connection: &mut Connection,
-    oid: u32,
-    readable: &Readable<'_>,
-) -> Result<Vec<RelationColumn>> {
-    let present = columns(connection, oid).await?.into_iter().map(|current| current.column);
-    Ok(present.filter(|column| readable.has_column(&column.name)).collect())
+/// The columns that the table has now.
+pub async fn present_columns(connection: &mut Connection, oid: u32) -> Result<Vec<RelationColumn>> {
+    Ok(columns(connection, oid).await?.into_iter().map(|current| current.column).collect())
 }
 
 /// The definition of a table with the columns of `relation`.

@@ -2,6 +2,7 @@
 
 mod catalog;
 mod changes;
+mod envelope;
 mod events;
 mod history;
 mod keys;

@@ -146,7 +146,8 @@ impl Snapshot {
     async fn start_table(&self, connection: &mut Connection, mut relation: Relation) -> Result<Reading> {
         let (oid, name) = (relation.oid, qualified(&relation.schema, &relation.name));
         let readable = self.publication.readable(oid);
-        relation.columns = catalog::readable_columns(connection, oid, &readable).await?;
+        relation.columns = catalog::present_columns(connection, oid).await?;
+        relation.columns.retain(|column| readable.has_column(&column.name));
         let table = Table::new(
             catalog::definition(connection, relation, &self.settings.modes).await?,
             &self.settings,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use milena_connect_api::{Data, Error, Field, Header, Result, Schema, Type, Value};
 
-use super::events;
+use super::envelope::envelope_schema;
 use super::names;
 use super::pgoutput::{Cell, Tuple};
 use super::settings::{Mask, Settings};
@@ -107,7 +107,7 @@ impl Table {
             )));
         }
         let row = Schema::new(Type::Struct(fields)).named(name("Value")).or_null();
-        let envelope = Arc::new(events::envelope_schema(row).named(name("Envelope")));
+        let envelope = Arc::new(envelope_schema(row).named(name("Envelope")));
         let key_schema =
             (!key.is_empty()).then(|| Arc::new(Schema::new(Type::Struct(key_fields)).named(name("Key"))));
         Ok(Table {

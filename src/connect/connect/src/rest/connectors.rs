@@ -7,12 +7,12 @@ use serde_json::{Value as Json, json};
 use super::{Answer, Refusal, bad_request, find, no_connector, not_found, parse, refresh, status};
 use crate::assignment::TaskId;
 use crate::change::Change;
+use crate::inner::Inner;
 use crate::plugins::TASKS_MAX;
 use crate::store::configs::{self, Configs, Connector, Restart, Target};
 use crate::store::statuses::Phase;
 use crate::supervisor::concerns;
 use crate::validate;
-use crate::worker::Inner;
 
 /// A configuration must fit into one record.
 const CONFIG_BYTES_MAX: usize = 512 * 1024;

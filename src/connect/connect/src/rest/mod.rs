@@ -15,8 +15,8 @@ use milena_http::{Request, Response, Service, StatusCode, Target, encode, header
 use milena_runtime::{BoxFuture, Shared};
 use serde_json::{Value as Json, json};
 
+use crate::inner::Inner;
 use crate::store::configs::{Connector, Target as State};
-use crate::worker::Inner;
 
 /// How long a query waits for the brokers before it answers with what the worker has read so far.
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(2);

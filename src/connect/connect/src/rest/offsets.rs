@@ -14,10 +14,10 @@ use serde_json::{Value as Json, json};
 use super::{Answer, Refusal, bad_request, find, no_connector, ok, parse};
 use crate::change::Change;
 use crate::failure::Failure;
+use crate::inner::Inner;
 use crate::store::configs::{Configs, Target};
 use crate::store::offsets::latest;
 use crate::task::sink_group;
-use crate::worker::Inner;
 
 /// How long a change waits for the tasks of a stopped connector to end.
 const STOP_TIMEOUT: Duration = Duration::from_secs(15);

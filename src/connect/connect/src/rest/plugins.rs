@@ -7,9 +7,9 @@ use serde_json::{Value as Json, json};
 
 use super::connectors::{config_of, problems, with_warnings};
 use super::{Answer, bad_request, not_found, ok, parse};
+use crate::inner::Inner;
+use crate::keys::common_keys;
 use crate::plugins::kind;
-use crate::validate::common_keys;
-use crate::worker::Inner;
 
 pub(super) fn list(worker: &Inner, query: &Target) -> Json {
     let entry = |class: &str, kind: &str| json!({ "class": class, "type": kind, "version": crate::VERSION });

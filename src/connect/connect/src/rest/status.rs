@@ -5,10 +5,10 @@ use serde_json::{Map, Value as Json, json};
 
 use super::{Answer, Refusal, find, not_found, ok};
 use crate::assignment::TaskId;
+use crate::inner::Inner;
 use crate::reporter::connector_status;
 use crate::store::configs::Connector;
 use crate::store::statuses::{self, Phase, Status};
-use crate::worker::Inner;
 
 pub(super) fn list(worker: &Inner, query: &Target) -> (StatusCode, Json) {
     let connectors = worker.configs.with(|configs| configs.connectors.clone());

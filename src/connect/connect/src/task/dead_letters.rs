@@ -8,9 +8,9 @@ use super::Task;
 use super::codec::Rejection;
 use crate::clients::ClientSettings;
 use crate::failure::Failure;
+use crate::keys::DEAD_LETTERS;
 use crate::security::Role;
 use crate::store::{default_replication_factor, ensure_topic};
-use crate::validate::DEAD_LETTERS;
 
 pub(super) struct DeadLetters {
     topic: TopicName,

@@ -12,53 +12,22 @@ use std::time::Duration;
 
 use milena_client::TopicName;
 use milena_connect_api::{Config, Context, Error, Offsets, Open, Result};
-use milena_runtime::{Runtime, Shared, Signal, select};
+use milena_runtime::{Runtime, Shared, select};
 
 use crate::assignment::TaskId;
 use crate::clients::ClientSettings;
+use crate::inner::Inner;
+use crate::keys::with_defaults;
+use crate::local::Stop;
 use crate::secrets::Secrets;
 use crate::store::configs::{Connector, Target};
 use crate::store::statuses::{Phase, shorten};
 use crate::validate;
-use crate::worker::Inner;
 
 const FIRST_DELAY: Duration = Duration::from_millis(300);
 const DEFAULT_DELAY_MAX_MS: u64 = 60_000;
 /// A task that has run for this long starts again with the first delay.
 const STABLE: Duration = Duration::from_secs(10);
-
-/// The request to a task to end.
-pub(crate) struct Stop {
-    is_requested: Shared<bool>,
-    signal: Signal,
-}
-
-impl Stop {
-    pub fn new(runtime: &Runtime) -> Arc<Stop> {
-        Arc::new(Stop { is_requested: runtime.shared(false), signal: Signal::new() })
-    }
-
-    pub fn request(&self) {
-        self.is_requested.with_now(|flag| *flag = true);
-        self.signal.raise();
-    }
-
-    fn is_requested(&self) -> bool {
-        self.is_requested.with_now(|flag| *flag)
-    }
-
-    async fn requested(&self) {
-        self.signal.until(|| self.is_requested()).await;
-    }
-
-    /// The result of `future`, or `None` if it was dropped because of the request.
-    async fn unless<T>(&self, future: impl Future<Output = T>) -> Option<T> {
-        select! {
-            () = self.requested() => None,
-            result = future => Some(result),
-        }
-    }
-}
 
 /// One task with one version of its configuration.
 pub(crate) struct Task {
@@ -148,7 +117,7 @@ impl Task {
             let messages: Vec<String> = problems.into_iter().map(|problem| problem.message).collect();
             return Err(Error::Fatal(messages.join("\n")));
         }
-        let config = validate::with_defaults(plugin, resolved.config);
+        let config = with_defaults(plugin, resolved.config);
         match plugin.open {
             Open::Source(open) => source::run(self, &config, open, plugin.exactly_once).await,
             Open::Sink(open) => sink::run(self, &config, open).await,

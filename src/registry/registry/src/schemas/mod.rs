@@ -13,8 +13,9 @@ mod state;
 use milena_types::Timestamp;
 use serde_json::json;
 
-use crate::call::{Call, Core, Decision, Entry, reply, version_number};
+use crate::call::{Call, Decision, Entry, reply, version_number};
 use crate::error::Result;
+use crate::machine::Core;
 use crate::rule::Rule;
 pub(crate) use state::Schemas;
 

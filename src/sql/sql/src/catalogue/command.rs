@@ -4,9 +4,9 @@ use milena_access::Creator;
 use milena_sql_core::ast::{SourceKind, Statement};
 use serde_json::{Value, json};
 
-use super::kind_name;
 use crate::plan::KeyComparison;
 use crate::settings::{Properties, properties_of};
+use crate::source::kind_name;
 
 /// A statement with everything that its effect depends on.
 #[derive(Clone, Debug, Default)]

@@ -7,11 +7,11 @@ use milena_client::TopicName;
 use milena_sql_core::ast::{ColumnDefinition, ColumnRole, CreateAs, CreateSource, Property, SourceKind};
 use milena_sql_core::{SqlError, parse_duration};
 
-use super::source::{KeyWindow, Source, SourceColumn, TimestampColumn, TopicOptions};
 use crate::error::{Error, Result, refuse};
 use crate::format::{Encoding, Format, Nullable};
 use crate::plan::Plan;
 use crate::settings::{DEFAULT_KEY_FORMAT, DEFAULT_VALUE_FORMAT, Properties};
+use crate::source::{KeyWindow, Source, SourceColumn, TimestampColumn, TopicOptions, kind_name, topic_name};
 
 pub const KEYS: &str = "KAFKA_TOPIC FORMAT KEY_FORMAT VALUE_FORMAT PARTITIONS REPLICAS RETENTION_MS CLEANUP_POLICY \
     TIMESTAMP TIMESTAMP_FORMAT WINDOW_TYPE WINDOW_SIZE WRAP_SINGLE_VALUE KEY_DELIMITER VALUE_DELIMITER KEY_SCHEMA_ID \
@@ -139,10 +139,6 @@ impl<'a> With<'a> {
     }
 }
 
-pub fn topic_name(text: &str) -> Result<TopicName> {
-    TopicName::new(text).map_err(|error| Error::new(format!("Invalid topic name {text:?}: {error}.")))
-}
-
 fn default_encoding(properties: &Properties, key: &str) -> Result<Option<Encoding>> {
     let name = properties.get(key).map(String::as_str).or((key == DEFAULT_KEY_FORMAT).then_some("KAFKA"));
     name.map(|name| Format::parse(name).map(Encoding::new)).transpose()
@@ -192,7 +188,7 @@ pub fn declared(create: &CreateSource, text: &str, properties: &Properties) -> R
 pub fn derived(create: &CreateAs, plan: &Plan, text: &str, properties: &Properties) -> Result<Source> {
     let (with, first) = (With::new(&create.properties, KEYS)?, &plan.inputs[0].source);
     if plan.kind != create.kind {
-        let kind = super::kind_name(plan.kind);
+        let kind = kind_name(plan.kind);
         refuse!(create.name.at; "Invalid result type. Your SELECT query produces a {kind}. Please use CREATE {kind} AS SELECT.");
     } else if with.window()?.is_some() {
         refuse!("WINDOW_TYPE and WINDOW_SIZE follow from the query.");

@@ -3,7 +3,6 @@
 
 mod command;
 pub mod define;
-mod source;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,12 +12,11 @@ use milena_sql_core::ast::{
     ColumnDefinition, ColumnRole, CreateAs, Name, Property, Query, SourceKind, Statement,
 };
 use milena_sql_core::{Context, SqlError, SqlType, common_type, parse};
-pub use source::{KeyWindow, PSEUDO_COLUMNS, Source, SourceColumn, kind_name};
 
 use crate::error::{Result, refuse};
-use crate::permissions::inputs;
 use crate::plan::{KeyComparison, Plan, Purpose};
 use crate::settings::Properties;
+use crate::source::{Source, SourceColumn, kind_name};
 
 const QUERY_ID_MAX: usize = 120;
 
@@ -51,6 +49,11 @@ fn done(message: impl Into<String>) -> Result<Applied> {
 
 fn skipped(message: String) -> Result<Applied> {
     Ok(Applied { message, query_id: None, is_skipped: true })
+}
+
+/// The names of what `query` reads.
+pub fn inputs(query: &Query) -> impl Iterator<Item = &Name> {
+    [&query.from].into_iter().chain(query.joins.iter().map(|join| &join.right)).map(|relation| &relation.name)
 }
 
 fn title(kind: SourceKind) -> &'static str {
@@ -91,8 +94,8 @@ impl Catalogue {
     }
 
     pub fn plan(&self, query: &Query, purpose: Purpose) -> Result<Plan> {
-        let relations = [&query.from].into_iter().chain(query.joins.iter().map(|join| &join.right));
-        Plan::new(query, relations.map(|it| self.source(&it.name)).collect::<Result<_>>()?, purpose)
+        let sources = inputs(query).map(|name| self.source(name)).collect::<Result<_>>()?;
+        Plan::new(query, sources, purpose)
     }
 
     fn persistent_plan(&self, query: &Query, comparison: KeyComparison) -> Result<Plan> {

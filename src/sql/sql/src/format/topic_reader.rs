@@ -9,12 +9,10 @@ use milena_client::registry::RecordPart;
 use milena_client::{Header, TopicName};
 use milena_schema::SchemaId;
 use milena_sql_core::Value;
-use milena_sql_core::ast::ColumnRole;
 
 use super::json_read::{Parsed, Parser, Wanted};
 use super::reader::untyped;
 use super::{Format, KnownSchemas, Unread};
-use crate::catalogue::Source;
 
 /// The schema id of a value, and its bytes without that. No registry gives out the id 0.
 pub fn schema_id<'a>(value: &'a [u8], headers: &[Header]) -> Option<(SchemaId, Cow<'a, [u8]>)> {
@@ -26,13 +24,13 @@ pub fn schema_id<'a>(value: &'a [u8], headers: &[Header]) -> Option<(SchemaId, C
 pub struct TopicReader {
     pub name: TopicName,
     /// What most of the sampled values have.
-    format: Format,
+    pub format: Format,
     /// The slot of `ROWKEY`, if it is read.
-    key: Option<usize>,
-    has_number_keys: bool,
+    pub key: Option<usize>,
+    pub has_number_keys: bool,
     /// The slot of `ROWVAL`, if it is read.
-    whole_value: Option<usize>,
-    fields: Vec<Wanted>,
+    pub whole_value: Option<usize>,
+    pub fields: Vec<Wanted>,
 }
 
 /// A value as JSON.
@@ -42,24 +40,6 @@ struct Decoded<'a> {
 }
 
 impl TopicReader {
-    pub fn new(source: &Source, is_wanted: impl Fn(usize) -> bool) -> TopicReader {
-        let mut fields = Vec::new();
-        for (slot, column) in source.with_role(ColumnRole::Value) {
-            if is_wanted(slot) && source.whole_value != Some(slot) {
-                fields.push(Wanted { name: column.name.clone(), ty: column.ty.clone(), slot });
-            }
-        }
-
-        TopicReader {
-            name: source.topic.clone(),
-            format: source.value.format,
-            key: source.slots(ColumnRole::Key).into_iter().find(|slot| is_wanted(*slot)),
-            has_number_keys: source.key.format == Format::Kafka,
-            whole_value: source.whole_value.filter(|slot| is_wanted(*slot)),
-            fields,
-        }
-    }
-
     /// Fills slots that are NULL. If the record does not parse, it leaves the fields NULL and returns the reason.
     /// It fails only for a schema that is not known yet.
     #[inline]

@@ -12,10 +12,10 @@ use milena_streams::{BoxError, Processor, ProcessorContext, StreamRecord};
 
 use super::keys::{self, KeyCodec, KeyReader, KeyWriter};
 use super::{Plan, Problems, Raw, Row, RowReader, RowWriter};
-use crate::catalogue::Source;
 use crate::error::Result;
 use crate::format::{KnownSchemas, Unread};
 use crate::services::{Services, learn_schema};
+use crate::source::Source;
 
 /// What the functions of a running query use.
 #[derive(Clone)]

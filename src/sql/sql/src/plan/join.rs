@@ -9,8 +9,8 @@ use milena_sql_core::{BoundExpr, Column, ColumnNames, Scope};
 
 use super::keys::{KeyCodec, KeyComparison};
 use super::{Input, JoinStep, Plan, Rekey};
-use crate::catalogue::{KeyWindow, Source};
 use crate::error::{Result, refuse};
+use crate::source::{KeyWindow, Source};
 
 const JOINS_MAX: usize = 32;
 

@@ -5,9 +5,9 @@ use milena_sql_core::{SqlType, Value};
 use milena_streams::{BoxError, Serde};
 
 use super::Row;
-use crate::catalogue::{KeyWindow, Source};
 use crate::error::Result;
 use crate::format::{Format, KnownSchemas, Part, Reader, Unread, Writer};
+use crate::source::{KeyWindow, Source};
 
 /// When a query takes two keys in JSON, DELIMITED or PROTOBUF_NOSR for the same. These formats can spell a value in
 /// several ways: a `STRING` column reads both `1` and `"1"` as the same text.

@@ -30,8 +30,8 @@ pub use problems::Problems;
 pub use record::{Raw, RowReader, RowWriter};
 pub use topology::topology;
 
-use crate::catalogue::{KeyWindow, Source, SourceColumn};
 use crate::error::{Result, refuse};
+use crate::source::{KeyWindow, Source, SourceColumn};
 
 pub type Row = Vec<Value>;
 

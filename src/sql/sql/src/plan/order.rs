@@ -7,9 +7,9 @@ use milena_sql_core::ast::SourceKind;
 use milena_streams::TopicLimits;
 
 use super::{Plan, Raw, Row, RowReader};
-use crate::catalogue::Source;
 use crate::error::Result;
 use crate::format::{KnownSchemas, Unread};
+use crate::source::Source;
 
 /// Reads the time of a record from the timestamp column of its source.
 pub(super) struct TimeReader {

@@ -8,9 +8,9 @@ use milena_sql_core::ast::ColumnRole;
 use milena_sql_core::{TimePattern, Value};
 
 use super::{Problems, Row};
-use crate::catalogue::{KeyWindow, Source};
 use crate::error::Result;
 use crate::format::{KnownSchemas, Reader, TopicReader, Unread, Writer};
+use crate::source::{KeyWindow, Source};
 
 /// A record that is not parsed yet.
 #[derive(Clone, Copy)]
@@ -72,7 +72,7 @@ impl RowReader {
         Ok(RowReader {
             key: Reader::new(&source.key_part(), slots(ColumnRole::Key))?,
             value: Reader::new(&source.value_part(), slots(ColumnRole::Value))?,
-            topic: source.is_topic.then(|| TopicReader::new(source, |slot| is_wanted(&slot))),
+            topic: source.is_topic.then(|| source.topic_reader(|slot| is_wanted(&slot))),
             problems: None,
             window: source.window,
             headers: headers.collect(),

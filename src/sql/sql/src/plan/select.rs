@@ -4,8 +4,8 @@ use milena_sql_core::ast::{ColumnRole, Expr, ExprKind, Name, Query, SelectItem};
 use milena_sql_core::{ColumnNames, Position, Scope, SqlError, SqlType, Value};
 
 use super::{Input, Plan, Purpose, Selected};
-use crate::catalogue::PSEUDO_COLUMNS;
 use crate::error::{Result, refuse};
+use crate::source::PSEUDO_COLUMNS;
 
 const COLUMNS_MAX: usize = 5000;
 /// For the text of all entries of the select list that other clauses repeat by their name or position.

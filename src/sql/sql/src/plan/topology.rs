@@ -16,9 +16,9 @@ use super::keys::{self, KeyCodec, KeyComparison};
 use super::order::TimeReader;
 use super::problems::origin_of;
 use super::{Grouping, Input, JoinStep, Plan, Rekey, Row, RowReader, Surroundings, Target};
-use crate::catalogue::KeyWindow;
 use crate::error::{Error, Result};
 use crate::format::KnownSchemas;
+use crate::source::KeyWindow;
 
 /// Without `GRACE PERIOD`, a window accepts records until a day after its start.
 const DAY_MS: i64 = 24 * 60 * 60 * 1000;

@@ -6,8 +6,8 @@ use bytes::Bytes;
 use milena_sql_core::ast::{ColumnRole, Comparison, Expr, ExprKind, SourceKind};
 use milena_sql_core::{Env, Scope, Value, constant, time_literal};
 
-use crate::catalogue::Source;
 use crate::format::Writer;
+use crate::source::Source;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bounds {

@@ -6,11 +6,11 @@ use milena_client::Record;
 use milena_schema::{Schema, SchemaId};
 use milena_sql_core::{SqlType, common_type};
 
-use crate::catalogue::Source;
 use crate::error::{Error, Result};
 use crate::format::json_read::Parser;
 use crate::format::{Format, infer, schema_id};
 use crate::services::Services;
+use crate::source::Source;
 
 const COLUMNS_MAX: usize = 1000;
 /// Each is a request to the registry. The fields of further schemas can still be named.

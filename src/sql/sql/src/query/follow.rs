@@ -11,13 +11,13 @@ use milena_streams::{LimitsByTopic, TopicLimits};
 use super::tail::{Start, Tail};
 use super::tasks::{OUTPUT_BYTES, Tasks};
 use super::{Event, RECORDS_PER_TURN, Run, next_turn};
-use crate::catalogue::Source;
 use crate::error::Result;
 use crate::format::{KnownSchemas, Unread, as_text};
 use crate::plan::{InputOrder, Plan, Problems, Target, topology};
 use crate::prepare::{check_inputs, likely_schemas};
 use crate::services::learn_schema;
 use crate::settings::{OFFSET_RESET, Properties};
+use crate::source::Source;
 
 /// As in ksqlDB: unless `auto.offset.reset` is set, tables are read from their start and streams from their end.
 pub fn starts_at_end(source: &Source, properties: &Properties) -> bool {

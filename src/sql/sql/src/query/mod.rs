@@ -4,6 +4,7 @@
 mod bounds;
 mod fields;
 mod follow;
+mod read;
 mod scan;
 mod scanner;
 mod supervise;
@@ -22,17 +23,17 @@ use milena_runtime::select;
 use milena_runtime::sync::mpsc;
 use milena_sql_core::SqlType;
 use milena_sql_core::ast::{Name, Query, Statement};
-pub use scan::offsets;
+pub use read::offsets;
 pub use scanner::Scanner;
 pub use tables::Tables;
 pub use tasks::Tasks;
 
-use crate::catalogue::Catalogue;
+use crate::catalogue::{Catalogue, inputs};
+use crate::cluster::Cluster;
 use crate::error::{Result, refuse};
 use crate::format::json_write::{Times, to_json};
 use crate::permissions;
 use crate::plan::{Plan, Problems, Purpose, Row};
-use crate::services::Cluster;
 use crate::settings::{Limits, Properties};
 
 const ROWS_PER_EVENT: usize = 1024;
@@ -107,7 +108,7 @@ pub struct Run<'a> {
 pub async fn plan(cluster: &Cluster, catalogue: &Catalogue, query: &Query) -> Result<(Plan, Vec<usize>)> {
     let purpose = if query.emit.is_some() { Purpose::Push } else { Purpose::Scan };
     cluster.caller.require(&permissions::of_inputs(query, catalogue)).await?;
-    if permissions::inputs(query).all(|name| catalogue.sources.contains_key(&name.text)) {
+    if inputs(query).all(|name| catalogue.sources.contains_key(&name.text)) {
         return Ok((catalogue.plan(query, purpose)?, Vec::new()));
     }
     // the error for an unknown name suggests others
@@ -118,7 +119,7 @@ pub async fn plan(cluster: &Cluster, catalogue: &Catalogue, query: &Query) -> Re
     }
     let topic = topic::find(&query.from.name, cluster.topics().await?.keys(), catalogue)?;
     cluster.caller.require(&[Need::topic(Operation::Read, &topic)]).await?;
-    let sample = scan::sample(&cluster.client, &topic).await?;
+    let sample = read::sample(&cluster.client, &topic).await?;
     let (source, unsampled) = topic::define(cluster, topic, &sample, query).await?;
     Ok((Plan::new(query, vec![Arc::new(source)], purpose)?, unsampled))
 }

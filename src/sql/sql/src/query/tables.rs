@@ -11,7 +11,7 @@ use milena_runtime::sync::Mutex;
 use milena_runtime::{Runtime, Shared};
 use milena_types::{Instant, TopicId};
 
-use super::scan::fetch_kept;
+use super::read::fetch_kept;
 use crate::error::Result;
 
 /// A copy is dropped after this time without use, long before compaction removes a tombstone that it has not seen.

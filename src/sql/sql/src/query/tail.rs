@@ -10,7 +10,7 @@ use milena_client::{
 };
 use milena_types::ErrorCode;
 
-use super::scan::offsets;
+use super::read::offsets;
 use crate::error::Result;
 use crate::plan::{InputOrder, Rank};
 

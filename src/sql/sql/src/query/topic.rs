@@ -5,11 +5,11 @@ use milena_sql_core::ast::{ColumnRole, Name, Query, SelectItem, SourceKind};
 use milena_sql_core::{SqlError, SqlType, closest};
 
 use super::fields::{Sampled, sampled_fields};
-use crate::catalogue::{Catalogue, PSEUDO_COLUMNS, Source, SourceColumn};
+use crate::catalogue::{Catalogue, inputs};
 use crate::error::{Result, refuse};
 use crate::format::{Encoding, Format};
-use crate::permissions::inputs;
 use crate::services::Services;
+use crate::source::{PSEUDO_COLUMNS, Source, SourceColumn};
 
 const WHOLE_VALUE: &str = "ROWVAL";
 

@@ -16,7 +16,7 @@ use milena_sql_core::ast::{self, ColumnRole, CreateSource, Query, Statement};
 use milena_sql_core::{Parsed, Value};
 use milena_streams::{StreamRecord, StreamsConfig};
 
-use crate::catalogue::{Catalogue, Source, command_id, define};
+use crate::catalogue::{Catalogue, command_id, define};
 use crate::error::{Error, Result, refuse};
 use crate::format::{KnownSchemas, Unread};
 use crate::insert;
@@ -25,6 +25,7 @@ use crate::prepare::{prepare, row_writer};
 use crate::query::{Scanner, cells, topic};
 use crate::services::learn_schema;
 use crate::settings::{Limits, Properties, Session};
+use crate::source::Source;
 
 /// Nothing in a sandbox waits.
 pub(crate) fn now<T>(future: impl Future<Output = Result<T>>) -> Result<T> {
@@ -274,7 +275,7 @@ impl Sandbox {
             match facts.find(|(name, own)| with.text(name).is_some_and(|it| !it.eq_ignore_ascii_case(own))) {
                 Some((name, own)) => format!("has {name}='{own}'"),
                 None if actual.kind != expected.kind => {
-                    format!("is a {}", crate::catalogue::kind_name(actual.kind))
+                    format!("is a {}", crate::source::kind_name(actual.kind))
                 }
                 None if !columns.is_empty() && columns != actual.columns => {
                     format!(

@@ -8,11 +8,12 @@ use milena_sql_core::ast::{ConnectorKind, Property, Query, Statement};
 use milena_sql_core::{Context, Parsed, parse};
 
 use super::{Sandbox, now};
-use crate::catalogue::define::{With, topic_name};
+use crate::catalogue::define::With;
 use crate::error::{Error, Result, refuse};
 use crate::plan::Purpose;
 use crate::prepare::{check_inputs, rehearse};
 use crate::shell::{SCRIPT_DEPTH_MAX, statements};
+use crate::source::topic_name;
 
 /// From the path in `RUN SCRIPT` to the text of the script, or to why it cannot be read.
 pub(super) type ScriptReader = Box<dyn Fn(&str) -> Result<String, String> + Send + Sync>;
@@ -97,7 +98,7 @@ impl Sandbox {
 
     fn check_query(&self, query: &Query) -> Result<()> {
         // any other name may be a topic of the cluster
-        if crate::permissions::inputs(query).all(|name| self.catalogue.sources.contains_key(&name.text)) {
+        if crate::catalogue::inputs(query).all(|name| self.catalogue.sources.contains_key(&name.text)) {
             let purpose = if query.emit.is_some() { Purpose::Push } else { Purpose::Scan };
             let plan = Arc::new(self.catalogue.plan(query, purpose)?);
             now(check_inputs(&plan, &self.around))?;

@@ -5,8 +5,8 @@ use milena_client::{Offset, PartitionIndex, Record, Timestamp, TopicName, TopicP
 use milena_streams::{StreamRecord, StreamsConfig, TopicLimits};
 
 use super::Sandbox;
-use crate::catalogue::Source;
 use crate::error::{Result, refuse};
+use crate::source::Source;
 
 /// Ends queries that feed each other in a circle.
 const RECORDS_MAX: usize = 1_000_000;

@@ -10,9 +10,10 @@ use milena_schema::SchemaId;
 use milena_sql_core::ast::{Properties, Statement};
 
 use super::{Server, WAITING_REQUESTS_MAX};
-use crate::catalogue::define::{With, topic_name};
+use crate::catalogue::define::With;
 use crate::error::{Error, Result, refuse};
 use crate::services::Services;
+use crate::source::topic_name;
 
 /// Without `TIMEOUT`, as in ksqlDB.
 const TIMEOUT_DEFAULT: Duration = Duration::from_secs(1);

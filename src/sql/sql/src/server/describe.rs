@@ -10,12 +10,14 @@ use serde_json::{Map, Value as Json, json};
 
 use super::Server;
 use super::queries::Running;
-use crate::catalogue::{Catalogue, Persistent, Source, SourceColumn, kind_name};
+use crate::catalogue::{Catalogue, Persistent};
+use crate::cluster::Cluster;
 use crate::error::{Result, refuse};
 use crate::plan::{Plan, Target, topology};
 use crate::prepare::rehearse;
-use crate::services::{Cluster, Services};
+use crate::services::Services;
 use crate::settings::{Session, is_internal};
+use crate::source::{Source, SourceColumn, kind_name};
 
 fn schema_info(ty: &SqlType) -> Json {
     let mut info = json!({ "type": ty.base_name(), "fields": null, "memberSchema": null });

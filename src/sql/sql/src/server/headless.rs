@@ -10,59 +10,11 @@ use milena_sql_core::ast::{CreateSource, Statement};
 use milena_sql_core::{Context, Parsed, parse};
 
 use super::Server;
-use crate::catalogue::{Catalogue, Command, Source};
+use crate::catalogue::{Catalogue, Command};
 use crate::error::{Error, Result, refuse};
 use crate::prepare::rehearse;
-use crate::settings::Session;
-
-/// The statements of `ksql.queries.file`.
-#[derive(Clone, Debug)]
-pub struct QueriesFile {
-    path: String,
-    statements: Vec<Parsed>,
-}
-
-impl QueriesFile {
-    /// Parses `script`, which was read from `path`. Fails for a statement that cannot be repeated at every start, and,
-    /// as ksqlDB does, if there is no persistent query.
-    pub fn new(path: &str, script: &str) -> Result<QueriesFile, Error> {
-        let statements = checked_statements(script).map_err(|error| within(path, error))?;
-        Ok(QueriesFile { path: path.to_owned(), statements })
-    }
-}
-
-fn checked_statements(script: &str) -> Result<Vec<Parsed>> {
-    let statements = parse(script, &Context::default())?;
-
-    let mut session = Session::default();
-    let mut has_query = false;
-    for parsed in &statements {
-        match &parsed.statement {
-            Statement::CreateAs(_) | Statement::InsertInto { .. } => has_query = true,
-            Statement::CreateSource(_)
-            | Statement::CreateType { .. }
-            | Statement::AssertTopic { .. }
-            | Statement::AssertSchema { .. } => {}
-            statement if session.apply(statement)? => {}
-            _ => {
-                refuse!(parsed.at; "A queries file can have only CREATE STREAM, TABLE and TYPE, INSERT INTO with a \
-                query, SET, UNSET, DEFINE, UNDEFINE, and ASSERT TOPIC and SCHEMA.")
-            }
-        }
-    }
-
-    if !has_query {
-        refuse!("It has no persistent query: no CREATE ... AS SELECT, and no INSERT INTO ... SELECT.");
-    }
-    Ok(statements)
-}
-
-fn within(place: &str, error: Error) -> Error {
-    match error {
-        Error::Unavailable(reason) => Error::Unavailable(format!("{place}: {reason}")),
-        error => Error::new(format!("{place}: {error}")),
-    }
-}
+use crate::settings::{QueriesFile, Session};
+use crate::source::Source;
 
 /// `parsed` with another statement, which is also what the log gets.
 fn rewritten(parsed: &Parsed, statement: Statement) -> Parsed {
@@ -87,7 +39,7 @@ impl Server {
         for parsed in &file.statements {
             let place = format!("{}, the statement in line {}", file.path, parsed.at.line);
             let query = self.apply_statement(parsed, &mut session).await;
-            wanted.extend(query.map_err(|error| within(&place, error))?);
+            wanted.extend(query.map_err(|error| error.within(&place))?);
             for warning in session.take_warnings() {
                 tracing::warn!("{place}: {warning}");
             }

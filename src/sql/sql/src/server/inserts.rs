@@ -11,12 +11,12 @@ use milena_sql_core::ast::Name;
 use serde_json::json;
 
 use super::Server;
-use super::rest::{error_entity, json_of};
-use crate::catalogue::Source;
+use super::bodies::{error_entity, json_of};
 use crate::error::{Error, Result, refuse};
 use crate::insert;
 use crate::plan::RowWriter;
 use crate::prepare::row_writer;
+use crate::source::Source;
 
 const MEDIA_TYPE: &str = "application/vnd.ksqlapi.delimited.v1";
 

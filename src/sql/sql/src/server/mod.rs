@@ -1,6 +1,7 @@
 //! The server: statements, persistent queries, and ksqlDB's REST API.
 
 mod asserts;
+mod bodies;
 mod connectors;
 mod describe;
 mod headless;
@@ -16,29 +17,21 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 pub use asserts::{ASSERT_TIMEOUT_MAX, timeout_of};
-pub use headless::QueriesFile;
-use milena_access::{Caller, ClusterLogin, Creators};
-use milena_client::registry::Registry;
-use milena_client::{ClientConfig, Producer, ProducerConfig};
+use milena_access::{ClusterLogin, Creators};
+use milena_client::{Producer, ProducerConfig};
 use milena_runtime::{Lane, Runtime, Shared};
 
 use crate::catalogue::Catalogue;
+use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::log::Log;
 use crate::query::Tables;
-use crate::services::Cluster;
 use crate::settings::{Properties, Session, Settings};
 
 /// How often the log is checked for the statements of other servers.
 const FOLLOW_INTERVAL: Duration = Duration::from_millis(500);
 /// How many requests may wait at once for the `TIMEOUT` of an `ASSERT`.
 const WAITING_REQUESTS_MAX: usize = 100;
-
-// How many can compute at the same time. Each kind has slots of its own, so that costly queries of clients hold up
-// neither persistent queries nor a `TERMINATE`. The other 8 blocking threads of the host are left to the disks.
-const COMPUTING_STATEMENTS_MAX: usize = 8;
-const COMPUTING_CLIENT_QUERIES_MAX: usize = 24;
-const COMPUTING_PERSISTENT_THREADS_MAX: usize = 24;
 
 /// One server of a service. It answers requests as a [`milena_http::Service`].
 pub struct Server {
@@ -65,26 +58,6 @@ enum Phase {
     Stopping,
 }
 
-pub(crate) fn connect(runtime: &Runtime, login: &ClusterLogin, settings: &Settings) -> Arc<Cluster> {
-    let config = ClientConfig {
-        client_id: "milena-sql".to_owned(),
-        api_timeout: Duration::from_secs(10),
-        allow_auto_create_topics: false,
-        ..ClientConfig::default()
-    };
-    let registry = settings.registry.clone().map(|url| Registry::new(runtime, url));
-    let slots = |count| milena_runtime::OffLane::with_slots(runtime, count);
-    Arc::new(Cluster {
-        client: login.client(runtime, config),
-        registry,
-        caller: Caller::default(),
-        off_lane: slots(COMPUTING_STATEMENTS_MAX),
-        client_queries: slots(COMPUTING_CLIENT_QUERIES_MAX),
-        persistent_queries: slots(COMPUTING_PERSISTENT_THREADS_MAX),
-        stop: None,
-    })
-}
-
 impl Server {
     /// A server for `cluster`: its addresses, or a login. It refuses statements until [`Server::load`] has returned.
     pub fn new(
@@ -92,7 +65,8 @@ impl Server {
         cluster: impl Into<ClusterLogin>,
         settings: Settings,
     ) -> Result<Arc<Server>, Error> {
-        let (cluster, topic) = (connect(runtime, &cluster.into(), &settings), settings.command_topic()?);
+        let cluster = Cluster::connect(runtime, &cluster.into(), &settings);
+        let topic = settings.command_topic()?;
         Ok(Arc::new_cyclic(|this| Server {
             runtime: runtime.clone(),
             this: this.clone(),

@@ -214,7 +214,7 @@ impl Server {
         let (client, mut offsets) = (&self.cluster.client, CommittedOffsets::new());
         for (topic, partition, offset) in &query.command.start_offsets {
             let at = TopicPartition {
-                topic: crate::catalogue::define::topic_name(topic)?,
+                topic: crate::source::topic_name(topic)?,
                 partition: PartitionIndex(*partition),
             };
             offsets.insert(at, CommittedOffset::new(Offset(*offset)));

@@ -1,6 +1,6 @@
 //! The routes of ksqlDB's REST API.
 
-use milena_access::{Caller, Denial, Need, Operation};
+use milena_access::{Caller, Need, Operation};
 use milena_http::{Request, Response, Service, StatusCode, Target, deferred, response};
 use milena_runtime::{BoxFuture, Lane};
 use milena_sql_core::ast::Statement;
@@ -8,6 +8,7 @@ use milena_sql_core::{Context, Parsed, parse};
 use serde_json::{Map, Value as Json, json};
 
 use super::asserts::Place;
+use super::bodies::{error_entity, json_of};
 use super::results::Shape;
 use super::{Server, timeout_of};
 use crate::catalogue::Catalogue;
@@ -16,17 +17,6 @@ use crate::settings::{Session, check_key, is_ignored, properties_of};
 
 /// The release of ksqlDB whose API this is. Its clients compare it with their own.
 const VERSION: &str = "0.29.0";
-
-pub fn error_entity(error: &Error) -> (StatusCode, Json) {
-    let (status, code) = match error {
-        Error::Statement(_) => (StatusCode::BAD_REQUEST, 40001),
-        Error::Unavailable(_) => (StatusCode::SERVICE_UNAVAILABLE, 50300),
-        Error::Assertion(_) => (StatusCode::EXPECTATION_FAILED, 41700),
-        Error::Denied(denial @ Denial::Forbidden(_)) => (denial.status(), 40301),
-        Error::Denied(denial) => (denial.status(), 40100),
-    };
-    (status, json!({ "@type": "generic_error", "error_code": code, "message": error.to_string() }))
-}
 
 fn reply(status: StatusCode, body: &Json) -> Response {
     response(status, "application/json", body.to_string())
@@ -45,14 +35,6 @@ fn statement_error(error: &Error, text: &str, entities: Vec<Json>) -> Response {
     (body["@type"], body["statementText"], body["entities"]) =
         (json!("statement_error"), json!(text), entities.into());
     reply(status, &body)
-}
-
-pub(super) fn json_of(body: &[u8]) -> Result<Json> {
-    // `curl --data-binary @FILE` sends a file as its editor has saved it
-    let text = milena_text::encoding::decode(body)
-        .map_err(|error| Error::new(format!("The request is not valid JSON: {error}.")))?;
-    serde_json::from_str(&text)
-        .map_err(|error| Error::new(format!("The request is not valid JSON: {error}.")))
 }
 
 /// The statements of a request, and their session. `/query-stream` has other names for both.

@@ -11,7 +11,7 @@ use milena_sql_core::ast::Statement;
 use serde_json::{Value as Json, json};
 
 use super::Server;
-use super::rest::error_entity;
+use super::bodies::error_entity;
 use crate::catalogue::Catalogue;
 use crate::error::{Error, Result};
 use crate::query::{Event, ResultColumn, Run};

@@ -11,7 +11,7 @@ use milena_types::ErrorCode;
 use serde_json::{Value as Json, json};
 
 use super::Server;
-use crate::catalogue::{Catalogue, Source, command_id};
+use crate::catalogue::{Catalogue, command_id};
 use crate::error::{Error, Result, refuse};
 use crate::insert;
 use crate::permissions::{self, visible};
@@ -20,6 +20,7 @@ use crate::prepare::{prepare, row_writer};
 use crate::query::{offsets, starts_at_end, topic};
 use crate::services::Services;
 use crate::settings::{Session, warning_for};
+use crate::source::Source;
 
 /// How long a statement waits for the queries that it has ended to close on this server.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);

@@ -14,11 +14,11 @@ use milena_sql_core::ast::{Show, Statement};
 use milena_sql_core::{Context, parse, split};
 
 use crate::catalogue::Catalogue;
+use crate::cluster::Cluster;
 use crate::error::{Error, Result};
 use crate::log::Log;
 use crate::query::{Event, Run};
 use crate::server::{ASSERT_TIMEOUT_MAX, timeout_of};
-use crate::services::Cluster;
 use crate::settings::{Limits, Session, Settings};
 
 /// How deep `RUN SCRIPT` may nest.
@@ -57,7 +57,7 @@ impl Shell {
     ) -> Result<Shell, Error> {
         let topic = settings.command_topic()?;
         let local = brokers.map(|login| {
-            let cluster = crate::server::connect(runtime, &login, settings);
+            let cluster = Cluster::connect(runtime, &login, settings);
             (cluster.clone(), Log::new(&cluster.client, topic))
         });
         Ok(Shell {

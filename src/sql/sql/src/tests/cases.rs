@@ -10,12 +10,12 @@ use milena_sql_core::{SqlType, Value};
 use milena_streams::StreamRecord;
 
 use crate::Sandbox;
-use crate::catalogue::Source;
 use crate::format::json_read::Parser;
 use crate::format::json_write::{Times, to_json};
 use crate::format::{Format, Part, Writer};
 use crate::prepare::row_writer;
 use crate::sandbox::now;
+use crate::source::Source;
 
 type Outcome<T = ()> = Result<T, String>;
 

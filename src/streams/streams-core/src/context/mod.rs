@@ -1,5 +1,8 @@
 //! Everything that the operators of a task change: stores, timers, pending work and outputs.
 
+mod policy;
+mod timers;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -7,14 +10,16 @@ use bytes::{Bytes, BytesMut};
 use milena_batch::{Header, Record};
 use milena_types::TopicName;
 
-use super::limits::LimitsByTopic;
-use super::policy::{Counters, Skip};
+pub(crate) use policy::Skip;
+pub use policy::{Counters, ErrorPolicy, OnError};
+pub(crate) use timers::Timers;
+pub use timers::{Clock, Timer};
+
 use crate::data::{Datum, Message};
 use crate::error::{Fault, Origin};
-use crate::operator::BufferIndex;
-use crate::processor::Timers;
+use crate::limits::LimitsByTopic;
+use crate::plan::Plan;
 use crate::store::State;
-use crate::topology::Plan;
 
 /// Keys and values of outputs are cut from buffers of this size.
 const ARENA_BYTES: usize = 16 << 10;
@@ -44,6 +49,13 @@ pub(crate) struct Step {
     pub message: Message,
     /// The operator has asked for this step to continue with its next page.
     pub resumed: bool,
+}
+
+/// The keys of a suppression buffer in the order in which they leave, with their sizes.
+#[derive(Default)]
+pub(crate) struct BufferIndex {
+    pub order: BTreeMap<(i64, Bytes), usize>,
+    pub bytes: usize,
 }
 
 pub(crate) struct Context {

@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use milena_types::TopicName;
 
-use super::graph::{Graph, topic_configs};
+use super::graph::{Graph, Node, topic_configs};
 use crate::operator::{JoinKind, Operator, Side};
+use crate::plan::{self, Plan, Repartition, Source, Subtopology};
 use crate::serdes::Codec;
-use crate::topology::{Plan, Repartition, Source, Subtopology, Topology};
+use crate::topology::Topology;
 
 pub(super) fn assemble(mut graph: Graph) -> Result<Topology, String> {
     if let Some(mistake) = graph.mistake.take() {
@@ -19,9 +20,23 @@ pub(super) fn assemble(mut graph: Graph) -> Result<Topology, String> {
     keep_null_keys_for_joins(&mut graph);
     let subtopologies = divide(&graph)?;
     let global_stores = graph.stores.iter().filter(|store| store.global).cloned().collect();
-    let Graph { application_id, nodes, stores, options, .. } = graph;
-    let stores = stores.into_iter().map(Arc::new).collect();
-    Ok(Topology(Arc::new(Plan { application_id, nodes, stores, subtopologies, global_stores, options })))
+
+    let mut nodes = Vec::new();
+    let mut operators = Vec::new();
+    for Node { name, operator, children, stores, .. } in graph.nodes {
+        nodes.push(plan::Node { name, children, stores });
+        operators.push(operator);
+    }
+
+    let plan = Plan {
+        application_id: graph.application_id,
+        nodes,
+        stores: graph.stores.into_iter().map(Arc::new).collect(),
+        subtopologies,
+        global_stores,
+        options: graph.options,
+    };
+    Ok(Topology { plan: Arc::new(plan), operators: operators.into() })
 }
 
 fn check_serdes(user: &str, keys: &Codec, values: &Codec) -> Result<(), String> {

@@ -12,11 +12,10 @@ use super::erase::Function;
 use super::flow::Flow;
 use super::graph::Graph;
 use super::options::{Materialized, StoreOptions};
-use super::stream::Stream;
-use super::table::Table;
+use super::typed::{Stream, Table};
 use crate::data::Data;
 use crate::error::{Origin, TopologyError};
-use crate::processor::{Handle, KeyValueStore, SessionStore, WindowStore};
+use crate::processor::{GlobalTable, Handle, KeyValueStore, SessionStore, WindowStore};
 use crate::serdes::{Codec, Serde};
 use crate::store::{Changelog, Layout, Segments, SlotKind};
 use crate::topology::Topology;
@@ -25,10 +24,6 @@ use crate::window::{WindowedKeys, millis};
 /// Builds a [`Topology`]. Its streams and tables add to it; mistakes that the compiler cannot see are reported by
 /// [`build`](Builder::build).
 pub struct Builder(Rc<RefCell<Graph>>);
-
-/// A table of which every instance has all partitions.
-#[derive(Clone, Debug)]
-pub struct GlobalTable<K, V>(pub(crate) Handle, PhantomData<fn(K) -> V>);
 
 impl Builder {
     /// The id names the group of the application, and begins the names of its internal topics.

@@ -8,10 +8,21 @@ use milena_types::TopicName;
 use super::options::StoreOptions;
 use crate::data::Data;
 use crate::operator::{Getter, Operator, Source, Values};
+use crate::plan::Options;
 use crate::processor::Handle;
 use crate::serdes::{Codec, Serde};
 use crate::store::{Changelog, Layout, SlotKind, StoreSpec};
-use crate::topology::{Node, Options};
+
+/// An operator, and its neighbours by their positions.
+#[derive(Clone)]
+pub(super) struct Node {
+    pub name: String,
+    pub operator: Operator,
+    pub parents: Vec<usize>,
+    pub children: Vec<usize>,
+    /// The stores that it reads or writes.
+    pub stores: Vec<usize>,
+}
 
 /// The changelog of a window store is kept this much longer than the store: `windowstore.changelog.additional.retention.ms`.
 const ADDITIONAL_RETENTION: i64 = 24 * 60 * 60 * 1000;

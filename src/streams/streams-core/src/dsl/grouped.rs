@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::erase::{self, Function, Initial};
 use super::flow::Flow;
 use super::options::{Materialized, StoreOptions};
-use super::table::Table;
+use super::typed::Table;
 use crate::data::Data;
 use crate::operator::{Aggregate, Fold, Folds, Operator};
 use crate::serdes::{Codec, Serde};

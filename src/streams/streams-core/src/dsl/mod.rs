@@ -12,10 +12,12 @@ mod stream;
 mod stream_join;
 mod table;
 mod table_join;
+mod typed;
 
-pub use builder::{Builder, GlobalTable};
+pub use builder::Builder;
 pub use erase::Function;
 pub use grouped::{Cogroup, GroupedStream, Unmerged, Unwindowed, Windowing};
 pub use options::{Buffer, ForeignKeyJoin, Materialized, Repartitioned};
-pub use stream::{Branches, Stream};
-pub use table::{GroupedTable, Table};
+pub use stream::Branches;
+pub use table::GroupedTable;
+pub use typed::{Stream, Table};

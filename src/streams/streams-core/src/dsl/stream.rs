@@ -1,25 +1,17 @@
-//! Streams, and their operators without state.
+//! The operators of streams that have no state.
 
-use std::marker::PhantomData;
 use std::sync::Arc;
 
 use super::erase::Function;
 use super::flow::Flow;
 use super::grouped::GroupedStream;
 use super::options::{Materialized, Repartitioned};
-use super::table::Table;
+use super::typed::{Stream, Table};
 use crate::data::{Data, Datum, Message};
 use crate::error::BoxError;
-use crate::operator::{CreateProcessor, Operator, Values};
-use crate::processor::{self, Processor, StoreHandle};
+use crate::operator::{Operator, Values};
+use crate::processor::{self, CreateProcessor, Processor, StoreHandle};
 use crate::serdes::Serde;
-
-/// Records with keys of type `K` and values of type `V`. A stream may be used any number of times.
-///
-/// Kafka allows null keys and values, so functions get them as `Option`. The operators whose names end in `_values` are
-/// simpler: their functions see only values that are not null.
-#[derive(Clone)]
-pub struct Stream<K, V>(pub(super) Flow, PhantomData<fn(K) -> V>);
 
 /// Divides a stream. A record goes to the first branch whose predicate it meets, or to none.
 pub struct Branches<K, V>(Stream<K, V>);
@@ -29,10 +21,6 @@ fn take<K: Data, V: Data>(message: &mut Message) -> (Option<K>, Option<V>) {
 }
 
 impl<K: Data, V: Data> Stream<K, V> {
-    pub(super) fn new(flow: Flow) -> Self {
-        Stream(flow, PhantomData)
-    }
-
     /// The serde for its keys in the topics and stores that follow.
     #[must_use]
     pub fn with_key_serde(&self, keys: Serde<K>) -> Self {

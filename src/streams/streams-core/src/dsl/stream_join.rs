@@ -2,15 +2,13 @@
 
 use std::sync::Arc;
 
-use super::builder::GlobalTable;
 use super::erase::{self, Function};
 use super::flow::Flow;
 use super::options::StoreOptions;
-use super::stream::Stream;
-use super::table::Table;
+use super::typed::{Stream, Table};
 use crate::data::Data;
 use crate::operator::{Binary, Getter, JoinKind, Lookup, Operator, Side, StreamJoin};
-use crate::processor::Handle;
+use crate::processor::{GlobalTable, Handle};
 use crate::store::{Layout, Segments, SlotKind};
 use crate::window::JoinWindows;
 

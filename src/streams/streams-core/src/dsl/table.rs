@@ -7,18 +7,12 @@ use std::time::Duration;
 use super::erase::{self, Function, Initial};
 use super::flow::Flow;
 use super::options::{Buffer, Materialized, StoreOptions};
-use super::stream::Stream;
+use super::typed::{Stream, Table};
 use crate::data::{Data, Datum, Message};
 use crate::operator::{Binary, Fold, Operator, Suppress, TableAggregate, TableMap, Values};
 use crate::serdes::{Codec, Serde};
 use crate::store::Layout;
 use crate::window::{Windowed, WindowedKeys, millis};
-
-/// The latest value of type `V` for each key of type `K`. Its functions never see null: a delete passes through them.
-///
-/// A function may be called several times for the same value, and must give the same result each time.
-#[derive(Clone)]
-pub struct Table<K, V>(pub(super) Flow, PhantomData<fn(K) -> V>);
 
 /// The rows of a table, grouped by a new key. When a row changes, its old value is subtracted and its new value added.
 #[derive(Clone)]
@@ -29,10 +23,6 @@ pub struct GroupedTable<K, V> {
 }
 
 impl<K: Data, V: Data> Table<K, V> {
-    pub(super) fn new(flow: Flow) -> Self {
-        Table(flow, PhantomData)
-    }
-
     /// The serde for its values in the topics and stores that follow.
     #[must_use]
     pub fn with_value_serde(&self, values: Serde<V>) -> Self {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::erase::{self, Function};
 use super::flow::Flow;
 use super::options::{ForeignKeyJoin, StoreOptions};
-use super::table::Table;
+use super::typed::Table;
 use crate::data::Data;
 use crate::operator::{Binary, ForeignJoin, ForeignStep, JoinKind, Operator, Part, Side, TableJoin, Values};
 use crate::serdes::{Codec, Serde};

@@ -3,10 +3,10 @@
 use bytes::Bytes;
 
 use super::Fold;
+use crate::context::{Context, Skip};
 use crate::data::{Datum, Message};
 use crate::error::Fault;
 use crate::store::Stored;
-use crate::task::{Context, Skip};
 use crate::window::{SessionWindows, TimeWindows, Window, WindowRule};
 
 /// The functions of an aggregation.

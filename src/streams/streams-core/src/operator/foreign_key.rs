@@ -15,12 +15,12 @@ use std::ops::Bound;
 use bytes::{BufMut, Bytes};
 
 use super::{Binary, Getter, JoinKind, murmur3};
+use crate::context::{Context, Skip};
 use crate::data::{Datum, Message};
 use crate::error::{ErrorKind, Fault};
 use crate::fields::{Fields, put_nullable};
 use crate::serdes::Codec;
 use crate::store::{PAGE, page_after};
-use crate::task::{Context, Skip};
 
 const NO_HASH: u8 = 0x80;
 

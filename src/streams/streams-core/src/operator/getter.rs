@@ -3,11 +3,11 @@
 use std::pin::Pin;
 use std::sync::Arc;
 
-use super::{Binary, Side, TableJoin, suppress};
+use super::{Binary, JoinKind, Side, suppress};
+use crate::context::Context;
 use crate::data::Datum;
 use crate::error::Fault;
 use crate::store::Stored;
-use crate::task::Context;
 
 const ABSENT: Stored = (Datum::Null, -1);
 
@@ -18,6 +18,28 @@ pub(crate) enum Getter {
     Joined(Arc<TableJoin>),
     /// A key that is in the buffer has the value that it had before.
     Suppressed(Arc<Getter>, usize),
+}
+
+/// Joins two tables on their keys. Each side is a node of its own.
+pub(crate) struct TableJoin {
+    pub kind: JoinKind,
+    pub joiner: Binary,
+    /// The nodes of the left and the right table.
+    pub tables: [usize; 2],
+    pub getters: [Getter; 2],
+}
+
+impl TableJoin {
+    /// The joined value, or null.
+    pub fn result(&self, side: Side, this: &Datum, other: &Datum) -> Datum {
+        let exists = match (this.is_null(), other.is_null()) {
+            (false, false) => true,
+            (false, true) => self.kind.keeps(side),
+            (true, false) => self.kind.keeps(side.other()),
+            (true, true) => false,
+        };
+        if exists { side.join(&self.joiner, this, other) } else { Datum::Null }
+    }
 }
 
 impl Getter {

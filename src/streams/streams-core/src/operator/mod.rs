@@ -15,16 +15,16 @@ use std::sync::Arc;
 
 pub(crate) use aggregate::{Aggregate, Folds};
 pub(crate) use foreign_key::{ForeignJoin, ForeignStep, Part};
-pub(crate) use getter::Getter;
+pub(crate) use getter::{Getter, TableJoin};
 pub(crate) use stream_join::StreamJoin;
-pub(crate) use suppress::{BufferIndex, Suppress};
-pub(crate) use table::{Lookup, TableAggregate, TableJoin, TableMap, TableStore};
+pub(crate) use suppress::Suppress;
+pub(crate) use table::{Lookup, TableAggregate, TableMap, TableStore};
 pub(crate) use topic::{Sink, Source, Values};
 
+use crate::context::{Context, Step};
 use crate::data::{Datum, Message};
 use crate::error::{BoxError, ErrorKind, Fault};
-use crate::processor::AnyProcessor;
-use crate::task::{Context, Step};
+use crate::processor::CreateProcessor;
 
 /// Turns a message into any number of others.
 pub(crate) type Mapper = Arc<dyn Fn(Message, &mut Vec<Message>) -> Result<(), BoxError> + Send + Sync>;
@@ -33,7 +33,6 @@ pub(crate) type Predicate = Arc<dyn Fn(&Message) -> bool + Send + Sync>;
 pub(crate) type Binary = Arc<dyn Fn(&Datum, &Datum) -> Datum + Send + Sync>;
 /// From a key, a value and an aggregate, which is null at first, to the next aggregate.
 pub(crate) type Fold = Arc<dyn Fn(&Datum, &Datum, Datum) -> Datum + Send + Sync>;
-pub(crate) type CreateProcessor = Arc<dyn Fn(&mut Context) -> Box<dyn AnyProcessor> + Send + Sync>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum JoinKind {

@@ -3,10 +3,10 @@
 //! that starts at 0.
 
 use super::Aggregate;
+use crate::context::Context;
 use crate::data::{Datum, Message};
 use crate::error::Fault;
 use crate::store::Stored;
-use crate::task::Context;
 use crate::window::{SlidingWindows, Window};
 
 /// The work on one record.

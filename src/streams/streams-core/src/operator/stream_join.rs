@@ -13,11 +13,11 @@ use std::ops::Bound;
 use bytes::{BufMut, Bytes};
 
 use super::{Binary, JoinKind, Side};
+use crate::context::{Context, Skip};
 use crate::data::{Datum, Message};
 use crate::error::Fault;
 use crate::fields::{Fields, length, put_nullable};
 use crate::store::{PAGE, Slot, State, page_after};
-use crate::task::{Context, Skip};
 use crate::window::JoinWindows;
 
 /// Kafka's list serde begins with this byte if the items have different sizes.

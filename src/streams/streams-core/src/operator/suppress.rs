@@ -6,17 +6,16 @@
 //! timestamp (8) | offset (8) | topic | partition (4) | headers | prior value | old value | new value | time (8)
 //! ```
 
-use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use bytes::{BufMut, Bytes};
 use milena_batch::Header;
 
+use crate::context::{BufferIndex, Context, Skip};
 use crate::data::{Datum, Message};
 use crate::error::{ErrorKind, Fault};
 use crate::fields::{Fields, put_headers, put_nullable};
 use crate::store::{PAGE, State, page_after};
-use crate::task::{Context, Skip};
 use crate::window::WindowedKeys;
 
 /// In place of the length of the old value: it equals the prior value.
@@ -33,13 +32,6 @@ pub(crate) struct Suppress {
     pub max_bytes: usize,
     /// A full buffer emits its oldest updates instead of failing.
     pub emit_early: bool,
-}
-
-/// The keys of a buffer in the order in which they leave, with their sizes.
-#[derive(Default)]
-pub(crate) struct BufferIndex {
-    order: BTreeMap<(i64, Bytes), usize>,
-    bytes: usize,
 }
 
 impl BufferIndex {

@@ -1,9 +1,10 @@
 //! The operators of tables, and the join of a stream with a table. A message of a table is a change of one key.
 
-use super::{Binary, Fold, Getter, JoinKind, Side};
+use super::getter::{Getter, TableJoin};
+use super::{Binary, Fold, JoinKind, Side};
+use crate::context::{Context, Skip};
 use crate::data::{Datum, Message};
 use crate::error::Fault;
-use crate::task::{Context, Skip};
 
 /// Turns records into a table, and keeps it in a store if the store is used.
 #[derive(Clone)]
@@ -84,27 +85,7 @@ impl TableAggregate {
     }
 }
 
-/// Joins two tables on their keys. Each side is a node of its own.
-pub(crate) struct TableJoin {
-    pub kind: JoinKind,
-    pub joiner: Binary,
-    /// The nodes of the left and the right table.
-    pub tables: [usize; 2],
-    pub getters: [Getter; 2],
-}
-
 impl TableJoin {
-    /// The joined value, or null.
-    pub fn result(&self, side: Side, this: &Datum, other: &Datum) -> Datum {
-        let exists = match (this.is_null(), other.is_null()) {
-            (false, false) => true,
-            (false, true) => self.kind.keeps(side),
-            (true, false) => self.kind.keeps(side.other()),
-            (true, true) => false,
-        };
-        if exists { side.join(&self.joiner, this, other) } else { Datum::Null }
-    }
-
     pub async fn process(
         &self,
         context: &mut Context,

@@ -6,10 +6,10 @@ use bytes::{BufMut, Bytes};
 use milena_batch::Record;
 use milena_types::TopicName;
 
+use crate::context::{Context, Output, Skip};
 use crate::data::{Datum, Message};
 use crate::error::{ErrorKind, Fault};
 use crate::serdes::Codec;
-use crate::task::{Context, Output, Skip};
 
 /// The last byte of a change says which values it has.
 const OLD: u8 = 0;

@@ -1,7 +1,6 @@
 //! Processors: operators that the application writes, with stores and punctuations.
 
 mod stores;
-mod timers;
 
 use std::marker::PhantomData;
 use std::pin::Pin;
@@ -9,14 +8,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub(crate) use stores::Handle;
-pub use stores::{KeyValueStore, SessionStore, StoreHandle, WindowStore};
-pub(crate) use timers::Timers;
-pub use timers::{Clock, Timer};
+pub use stores::{GlobalTable, KeyValueStore, SessionStore, StoreHandle, WindowStore};
 
+use crate::context::{Clock, Context, Timer};
 use crate::data::{Data, Datum, Message, StreamRecord};
 use crate::error::{BoxError, ErrorKind, Fault, Origin, StoreError};
-use crate::operator::CreateProcessor;
-use crate::task::Context;
 use crate::window::millis;
 
 /// An operator for records with keys `K` and values `V`. Each task has its own instance.
@@ -136,6 +132,9 @@ impl<K: Data, V: Data> ProcessorContext<'_, K, V> {
 }
 
 type Call<'a> = Pin<Box<dyn Future<Output = Result<(), Fault>> + Send + 'a>>;
+
+/// Makes the processor of a new task.
+pub(crate) type CreateProcessor = Arc<dyn Fn(&mut Context) -> Box<dyn AnyProcessor> + Send + Sync>;
 
 /// A processor without its types.
 pub(crate) trait AnyProcessor: Send {

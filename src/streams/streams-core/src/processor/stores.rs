@@ -6,9 +6,8 @@ use std::sync::Arc;
 
 use super::{Access, ProcessorContext};
 use crate::data::{Data, Datum};
-use crate::dsl::GlobalTable;
 use crate::error::{ErrorKind, Fault, StoreError};
-use crate::store::{Entry, Row, State, Stored};
+use crate::store::{Entry, Row, State, StoreSpec, Stored};
 use crate::window::{Window, Windowed};
 
 /// A store of a builder.
@@ -21,7 +20,7 @@ pub struct Handle {
 }
 
 impl Handle {
-    pub(crate) fn is(&self, spec: &crate::StoreSpec) -> bool {
+    pub(crate) fn is(&self, spec: &StoreSpec) -> bool {
         *spec.name == *self.name && self.types == [spec.keys.type_id, spec.values.type_id]
     }
 }
@@ -305,6 +304,10 @@ impl<K: Data, V: Data> SessionStore<K, V> {
         context.access.fetch_all(&self.0, from, to, limit).await.map(Row::typed)
     }
 }
+
+/// A table of which every instance has all partitions.
+#[derive(Clone, Debug)]
+pub struct GlobalTable<K, V>(pub(crate) Handle, pub(crate) PhantomData<fn(K) -> V>);
 
 impl<K: Data, V: Data> GlobalTable<K, V> {
     /// The value of `key`, in a processor. A global table need not be connected to it.

@@ -12,7 +12,7 @@ use super::segments::{KEY_AT, Segments, Slot};
 use super::spec::{ChangelogRecord, StoreSpec};
 use crate::data::{Datum, Message};
 use crate::error::{Fault, Origin};
-use crate::task::TopicLimits;
+use crate::limits::TopicLimits;
 use crate::window::Window;
 
 /// A value, which is null if there is none, and its timestamp, which is -1 if there is none.

@@ -1,9 +1,6 @@
 //! A task: the operators of one subtopology at work on one partition. It does no I/O and reads no clock; its futures
 //! wait only for its stores.
 
-mod context;
-mod limits;
-mod policy;
 mod progress;
 
 use std::collections::BTreeMap;
@@ -12,19 +9,17 @@ use std::sync::Arc;
 use bytes::BytesMut;
 use milena_batch::Record;
 
-pub use context::Output;
-pub(crate) use context::{Context, Step};
-pub use limits::{LimitsByTopic, TopicLimits};
-pub(crate) use policy::Skip;
-pub use policy::{Counters, ErrorPolicy, OnError};
 pub use progress::Progress;
 
+use crate::context::{Clock, Context, Counters, ErrorPolicy, OnError, Output, Skip, Step, Timer, Timers};
 use crate::data::Message;
 use crate::error::{ErrorKind, Fault, TaskError};
+use crate::limits::LimitsByTopic;
 use crate::operator::Operator;
-use crate::processor::{AnyProcessor, Clock, Timer, Timers};
+use crate::plan::Plan;
+use crate::processor::AnyProcessor;
 use crate::store::{MemoryStore, State, Store, StoreSpec};
-use crate::topology::{Plan, Topology};
+use crate::topology::Topology;
 
 /// The settings of a task, and where it starts.
 #[derive(Clone, Debug)]
@@ -82,6 +77,7 @@ impl Input {
 /// its stores since the last commit must be discarded.
 pub struct Task {
     plan: Arc<Plan>,
+    operators: Arc<[Operator]>,
     pub(crate) context: Context,
     processors: BTreeMap<usize, Box<dyn AnyProcessor>>,
     /// The stores that can have a cache, upstream first, with the node that passes their updates on.
@@ -107,7 +103,7 @@ impl Task {
         open: &mut dyn FnMut(&StoreSpec) -> Box<dyn Store>,
         options: TaskOptions,
     ) -> Task {
-        let plan = topology.0.clone();
+        let plan = topology.plan.clone();
         let part = &plan.subtopologies[subtopology];
         let unused = |spec: &Arc<StoreSpec>| State::new(spec.clone(), Box::new(MemoryStore::default()));
         let (mut stores, mut cached) = (Vec::from_iter(plan.stores.iter().map(unused)), Vec::new());
@@ -143,7 +139,7 @@ impl Task {
         };
         let mut processors = BTreeMap::new();
         for &node in &part.nodes {
-            if let Operator::Processor(create) = &plan.nodes[node].operator {
+            if let Operator::Processor(create) = &topology.operators[node] {
                 context.node = node;
                 processors.insert(node, create(&mut context));
             }
@@ -151,6 +147,7 @@ impl Task {
         let limit = options.cache_bytes;
         let mut task = Task {
             plan,
+            operators: topology.operators.clone(),
             context,
             processors,
             cached,
@@ -170,7 +167,7 @@ impl Task {
     ///
     /// If the subtopology has no such source.
     pub fn parse(&self, source: usize, record: Record) -> Input {
-        let parsed = match &self.plan.nodes[self.source_node(source)].operator {
+        let parsed = match &self.operators[self.source_node(source)] {
             Operator::Source(operator) => operator.parse(&record),
             _ => unreachable!("the sources of a subtopology are source nodes"),
         };
@@ -243,7 +240,7 @@ impl Task {
             }
             let result = if let Some(Step { node, message, resumed }) = self.context.stack.pop() {
                 self.context.node = node;
-                let operator = &self.plan.nodes[node].operator;
+                let operator = &self.operators[node];
                 let prepared = if !resumed && operator.may_write_stores() {
                     self.context.prepare_stores(message.timestamp)
                 } else {

@@ -6,13 +6,13 @@ use std::sync::Arc;
 use milena_log::checkpoint::{read_bytes, replace};
 use milena_log::deletion::delete_dir;
 use milena_log::names::is_deleted_dir;
-use milena_log::{Deletion, RecoveryPoints};
+use milena_log::{Deletion, Log, RecoveryPoints};
 use milena_runtime::{Disk, Runtime, io};
 use milena_types::Uuid;
 
 use super::cache::Cache;
 use super::manifest::{Manifest, Position};
-use super::run::{DiskError, IndexCache, Run};
+use super::run::{DiskError, IndexCache, LOG_CONFIG, Run};
 
 const PROCESS_ID: &str = "process-id";
 const MANIFEST_SUFFIX: &str = ".state";
@@ -101,9 +101,17 @@ impl Directory {
         let manifest = bytes.and_then(|bytes| Manifest::decode(&bytes)).ok_or(DiskError::Damaged)?;
         let mut runs = Vec::new();
         for id in manifest.runs {
-            runs.push(Arc::new(Run::open(self, id).await?));
+            runs.push(Arc::new(self.open_run(id).await?));
         }
         Ok((manifest.position, runs))
+    }
+
+    /// Opens a run of an earlier process.
+    async fn open_run(&self, id: u64) -> Result<Run, DiskError> {
+        let name = Directory::run_name(id);
+        let now = self.runtime.clock.wall();
+        let (log, _) = Log::open_with(&self.disk, &self.points, &name, LOG_CONFIG, now).await?;
+        Run::read(&self.cache, id, &log.view()).await
     }
 
     /// Replaces the manifest of store `name`, durably. An empty store has none.

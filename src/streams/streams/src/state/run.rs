@@ -7,13 +7,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::{Buf, Bytes, BytesMut};
-use milena_log::{Log, LogConfig, LogView};
+use milena_log::{LogConfig, LogView};
 use milena_runtime::{File, Shared};
 use milena_types::Offset;
 
 use super::block::{Blocks, Damaged, KeyHash};
 use super::cache::Cache;
-use super::directory::Directory;
 use super::table::{Entry, Small, Span};
 
 /// Lookups use the sections, so the log's own index is sparse.
@@ -117,15 +116,8 @@ pub(super) struct Run {
 }
 
 impl Run {
-    /// Opens a run of an earlier process.
-    pub(super) async fn open(directory: &Directory, id: u64) -> Result<Run, DiskError> {
-        let (name, now) = (Directory::run_name(id), directory.runtime.clock.wall());
-        let (log, _) = Log::open_with(&directory.disk, &directory.points, &name, LOG_CONFIG, now).await?;
-        Run::read(directory, id, &log.view()).await
-    }
-
     /// Reads the list of sections at the end of a complete log.
-    pub(super) async fn read(directory: &Directory, id: u64, log: &LogView) -> Result<Run, DiskError> {
+    pub(super) async fn read(cache: &IndexCache, id: u64, log: &LogView) -> Result<Run, DiskError> {
         let end = log.log_end_offset.offset();
         let batch_at = |at| async move {
             log.read(at, 1, end, true).await.map_err(|error| DiskError::Log(error.to_string()))
@@ -142,7 +134,7 @@ impl Run {
             firsts: Vec::new(),
             places: Vec::new(),
             segments: BTreeMap::new(),
-            cache: directory.cache.clone(),
+            cache: cache.clone(),
         };
         while list.advance()? {
             let place = Place::decode(list.value().ok_or(Damaged)?)?;

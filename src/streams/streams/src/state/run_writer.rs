@@ -96,7 +96,7 @@ impl RunWriter<'_> {
         let view = log.view();
         log.close().await?;
         self.directory.points.flush().await?;
-        Run::read(self.directory, self.id, &view).await.map(Some)
+        Run::read(&self.directory.cache, self.id, &view).await.map(Some)
     }
 
     fn end_block(&mut self) {

@@ -1,0 +1,110 @@
+//! What the parts of a worker share: its settings, clients and topics.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_access::ClusterLogin;
+use milena_client::{Client, ClientConfig, TopicName};
+use milena_connect_api::{Config, Error, Result};
+use milena_runtime::sync::Mutex;
+use milena_runtime::{Lane, Runtime, Shared, Signal};
+
+use crate::failure::Failure;
+use crate::keys::OFFSETS_TOPIC;
+use crate::local::{Local, Membership};
+use crate::plugins::Plugins;
+use crate::security::Role;
+use crate::settings::{StorageTopic, WorkerConfig};
+use crate::store::Store;
+use crate::store::configs::Configs;
+use crate::store::offsets::SourceOffsets;
+use crate::store::statuses::Statuses;
+
+pub(crate) struct Inner {
+    pub runtime: Runtime,
+    /// The same runtime, for paths that the configuration of a connector names.
+    pub confined: Runtime,
+    pub config: WorkerConfig,
+    pub plugins: Plugins,
+    pub login: ClusterLogin,
+    pub client: Client,
+    /// The advertised `host:port`.
+    pub id: String,
+    pub configs: Store<Configs>,
+    pub offsets: Arc<Store<SourceOffsets>>,
+    pub statuses: Store<Statuses>,
+    pub local: Shared<Local>,
+    /// Raised when `configs` or `local` may have changed.
+    pub changed: Signal,
+    /// Held while this worker changes `configs`.
+    pub changing: Mutex<()>,
+}
+
+impl Inner {
+    /// A client for the tasks of `connector`, with the login that the worker's keys and its overrides give `role`.
+    pub async fn client_of(&self, role: Role, connector: &Config, settings: &ClientConfig) -> Result<Client> {
+        let Some(own) = role.security(&self.config.values, connector) else {
+            return Ok(self.login.client(&self.runtime, settings.clone()));
+        };
+        let security =
+            own.load_with_tokens_from(&self.runtime, self.runtime_for_tokens(role, connector)).await;
+        let security = security.map_err(|error| Error::Fatal(error.to_string()))?;
+        Ok(Client::with_security(&self.runtime, self.login.bootstrap.clone(), settings.clone(), security))
+    }
+
+    /// The client that creates the topics of `connector`, and changes the offsets of its group.
+    pub async fn admin_of(&self, connector: &Config) -> Result<Client> {
+        match Role::Admin.security(&self.config.values, connector) {
+            Some(_) => self.client_of(Role::Admin, connector, &client_config(Lane::Data)).await,
+            None => Ok(self.client.clone()),
+        }
+    }
+
+    /// The id of the Kafka cluster.
+    pub async fn cluster_id(&self) -> Result<Option<String>> {
+        match self.client.cluster().await.cluster_id {
+            Some(id) => Ok(Some(id)),
+            None => Ok(self.client.describe_cluster().await.map_err(Failure::into_error)?.cluster_id),
+        }
+    }
+
+    pub fn update(&self, change: impl FnOnce(&mut Local)) {
+        self.local.with_now(change);
+        self.changed.raise();
+    }
+
+    pub fn membership(&self) -> Option<Arc<Membership>> {
+        self.local.with_now(|local| local.membership.clone())
+    }
+
+    /// The topics with the offsets of a source. The later one takes precedence, and all are written.
+    pub async fn offset_stores(&self, connector: &Config) -> Result<Vec<Arc<Store<SourceOffsets>>>> {
+        let mut stores = vec![self.offsets.clone()];
+        if let Some(name) = connector.get(OFFSETS_TOPIC).filter(|name| *name != self.offsets.name.as_str()) {
+            let name = TopicName::new(name).map_err(|error| Error::Fatal(error.to_string()))?;
+            let topic = StorageTopic { name, ..self.config.offsets.clone() };
+            stores.push(Arc::new(Store::open(&self.runtime, &self.client, &topic).await?));
+        }
+        Ok(stores)
+    }
+}
+
+/// A client with connections of its own, for requests that wait at the broker.
+pub(crate) fn client(runtime: &Runtime, login: &ClusterLogin, lane: Lane) -> Client {
+    login.client(runtime, client_config(lane))
+}
+
+fn client_config(lane: Lane) -> ClientConfig {
+    ClientConfig {
+        client_id: "milena-connect".to_owned(),
+        request_timeout: Duration::from_secs(8),
+        connect_timeout: Duration::from_secs(5),
+        api_timeout: Duration::from_secs(15),
+        // a leader that is cut off from the controller does not say that it was replaced
+        metadata_max_age: Duration::from_secs(10),
+        // a topic that a broker creates would not be compacted
+        allow_auto_create_topics: false,
+        lane,
+        ..ClientConfig::default()
+    }
+}

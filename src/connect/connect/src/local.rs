@@ -1,0 +1,137 @@
+//! What only this worker knows: its place in the group, the tasks that run, and what they report.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use milena_runtime::{Runtime, Shared, Signal, select};
+
+use crate::assignment::{Assignment, TaskId};
+use crate::store::Entry;
+use crate::store::configs::Target;
+use crate::store::statuses::{self, Phase, Status, Statuses};
+
+#[derive(Default)]
+pub(crate) struct Local {
+    /// `None` while the group may have given its tasks to others.
+    pub membership: Option<Arc<Membership>>,
+    pub running: BTreeMap<TaskId, Running>,
+    pub reports: Reports,
+    pub has_joined: bool,
+    pub is_stopping: bool,
+}
+
+/// The result of a rebalance.
+pub(crate) struct Membership {
+    pub generation: i32,
+    pub is_leader: bool,
+    pub own: BTreeSet<TaskId>,
+    pub assignment: Assignment,
+    /// The version of the configurations up to which changes need no further rebalance.
+    pub version: i64,
+}
+
+/// A task that has not ended.
+pub(crate) struct Running {
+    pub version: i64,
+    pub target: Target,
+    pub stop: Arc<Stop>,
+}
+
+/// The request to a task to end.
+pub(crate) struct Stop {
+    is_requested: Shared<bool>,
+    signal: Signal,
+}
+
+impl Stop {
+    pub fn new(runtime: &Runtime) -> Arc<Stop> {
+        Arc::new(Stop { is_requested: runtime.shared(false), signal: Signal::new() })
+    }
+
+    pub fn request(&self) {
+        self.is_requested.with_now(|flag| *flag = true);
+        self.signal.raise();
+    }
+
+    pub fn is_requested(&self) -> bool {
+        self.is_requested.with_now(|flag| *flag)
+    }
+
+    pub async fn requested(&self) {
+        self.signal.until(|| self.is_requested()).await;
+    }
+
+    /// The result of `future`, or `None` if it was dropped because of the request.
+    pub async fn unless<T>(&self, future: impl Future<Output = T>) -> Option<T> {
+        select! {
+            () = self.requested() => None,
+            result = future => Some(result),
+        }
+    }
+}
+
+/// What the tasks of this worker report.
+#[derive(Default)]
+pub(crate) struct Reports {
+    tasks: BTreeMap<TaskId, Status>,
+    /// The tasks whose log does not yet continue that of their last owner.
+    new: BTreeSet<TaskId>,
+    /// Topics that a connector uses and the status topic does not list, each with a task that found it.
+    pub topics: BTreeMap<(String, String), usize>,
+    pub is_urgent: bool,
+    pub has_changed: bool,
+}
+
+impl Reports {
+    pub fn add(&mut self, id: &TaskId, worker_id: &str) {
+        if !self.tasks.contains_key(id) {
+            self.tasks.insert(id.clone(), Status { worker_id: worker_id.to_owned(), ..Status::default() });
+            self.new.insert(id.clone());
+        }
+    }
+
+    pub fn retain(&mut self, keep: impl Fn(&TaskId) -> bool) {
+        self.tasks.retain(|id, _| keep(id));
+        self.new.retain(keep);
+    }
+
+    pub fn status(&self, id: &TaskId) -> Option<&Status> {
+        self.tasks.get(id)
+    }
+
+    pub fn set(&mut self, id: &TaskId, state: Phase, trace: Option<String>) {
+        if let Some(status) = self.tasks.get_mut(id) {
+            self.is_urgent |= (status.state, &status.trace) != (state, &trace);
+            (status.state, status.trace) = (state, trace);
+        }
+    }
+
+    pub fn log(&mut self, id: &TaskId, time: i64, message: String) {
+        if let Some(status) = self.tasks.get_mut(id) {
+            status.append(time, message);
+            self.has_changed = true;
+        }
+    }
+
+    /// The records that make `stored` agree with the reports of the tasks that `membership` assigns.
+    pub fn differences(&mut self, stored: &Statuses, membership: &Membership, now: i64) -> Vec<Entry> {
+        let mut entries = Vec::new();
+        for (id, status) in self.tasks.iter_mut().filter(|(id, _)| membership.own.contains(id)) {
+            let stored = stored.tasks.get(id);
+            if let Some(stored) = self.new.take(id).and(stored) {
+                for line in std::mem::replace(&mut status.log, stored.log.clone()) {
+                    status.append(line.time, line.message);
+                }
+            }
+            if stored != Some(status) {
+                entries.push(statuses::task(id, Some(status), membership.generation));
+            }
+        }
+        for (pair, task) in std::mem::take(&mut self.topics) {
+            if !stored.topics.contains(&pair) {
+                entries.push(statuses::topic(&pair.0, &pair.1, Some((task, now))));
+            }
+        }
+        entries
+    }
+}

@@ -1,0 +1,76 @@
+//! The requests with which queries read a topic: its offsets, a sample, and committed records.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use milena_client::{
+    Client, FetchOptions, Fetched, Isolation, Offset, OffsetSpec, PartitionIndex, Record, TopicName,
+    TopicPartition,
+};
+use milena_types::ErrorCode;
+
+use crate::error::{Result, refuse};
+
+const SAMPLED_PARTITIONS: usize = 8;
+/// From the start and from the end of each.
+const SAMPLED_RECORDS: usize = 500;
+
+fn options() -> FetchOptions {
+    FetchOptions {
+        max_wait: Duration::from_millis(100),
+        isolation: Isolation::ReadCommitted,
+        ..FetchOptions::default()
+    }
+}
+
+/// For each partition of the topic, in order: the committed offset that `spec` selects, or -1.
+pub async fn offsets(client: &Client, topic: &TopicName, spec: OffsetSpec) -> Result<Vec<i64>> {
+    let Some(info) = client.describe_topics(std::slice::from_ref(topic)).await?.topics.remove(topic) else {
+        refuse!("The topic {topic} does not exist.");
+    };
+    let all = BTreeSet::from_iter(
+        info.partitions.into_keys().map(|partition| TopicPartition { topic: topic.clone(), partition }),
+    );
+    let found = client.partition_offsets(&all, spec, Isolation::ReadCommitted).await?;
+    found.into_values().map(|at| Ok(at?.offset.get())).collect()
+}
+
+pub async fn sample(client: &Client, topic: &TopicName) -> Result<Vec<Record>> {
+    let (starts, ends) = (
+        offsets(client, topic, OffsetSpec::Earliest).await?,
+        offsets(client, topic, OffsetSpec::Latest).await?,
+    );
+    let filled = (0..).zip(starts.into_iter().zip(ends)).filter(|(_, (start, end))| start < end);
+    let mut sample = Vec::new();
+    for (partition, (start, end)) in filled.take(SAMPLED_PARTITIONS) {
+        for from in BTreeSet::from([start, start.max(end - SAMPLED_RECORDS as i64)]) {
+            let fetched = fetch_kept(client, topic, partition, from).await?;
+            sample.extend(fetched.records.into_iter().take(SAMPLED_RECORDS));
+        }
+    }
+    Ok(sample)
+}
+
+/// Fetches from `offset`, or from the start of the log if retention has deleted that meanwhile.
+pub async fn fetch_kept(
+    client: &Client,
+    topic: &TopicName,
+    partition: i32,
+    mut offset: i64,
+) -> Result<Fetched> {
+    let partition = PartitionIndex(partition);
+    loop {
+        let error = match client.fetch(topic, partition, Offset(offset), &options()).await {
+            Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => error,
+            fetched => return Ok(fetched?),
+        };
+        let start = client
+            .list_offsets(topic, partition, OffsetSpec::Earliest, Isolation::ReadCommitted)
+            .await?
+            .offset
+            .get();
+        if start <= std::mem::replace(&mut offset, start) {
+            return Err(error.into());
+        }
+    }
+}
