@@ -76,6 +76,8 @@ mod security;
 mod session_fetch;
 mod session_reader;
 mod staggered;
+#[doc(hidden)]
+pub mod state_topic;
 mod streams;
 mod together;
 mod transaction;

@@ -109,7 +109,8 @@ impl Inner {
         };
         for delivery in deliveries {
             let delivered = delivery.await?;
-            if let Some(offset) = delivered.offset.filter(|_| delivered.partition.topic == self.configs.name)
+            if let Some(offset) =
+                delivered.offset.filter(|_| delivered.partition.topic == *self.configs.name())
             {
                 // the change is made even if it cannot be read yet
                 let _ = self.configs.read_to(delivered.partition.partition, offset.next()).await;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_access::ClusterLogin;
-use milena_client::{Client, ClientConfig, TopicName};
+use milena_client::{Client, ClientConfig, TopicName, state_topic};
 use milena_connect_api::{Config, Error, Result};
 use milena_runtime::sync::Mutex;
 use milena_runtime::{Lane, Runtime, Shared, Signal};
@@ -80,10 +80,11 @@ impl Inner {
     /// The topics with the offsets of a source. The later one takes precedence, and all are written.
     pub async fn offset_stores(&self, connector: &Config) -> Result<Vec<Arc<Store<SourceOffsets>>>> {
         let mut stores = vec![self.offsets.clone()];
-        if let Some(name) = connector.get(OFFSETS_TOPIC).filter(|name| *name != self.offsets.name.as_str()) {
+        if let Some(name) = connector.get(OFFSETS_TOPIC).filter(|name| *name != self.offsets.name().as_str())
+        {
             let name = TopicName::new(name).map_err(|error| Error::Fatal(error.to_string()))?;
             let topic = StorageTopic { name, ..self.config.offsets.clone() };
-            stores.push(Arc::new(Store::open(&self.runtime, &self.client, &topic).await?));
+            stores.push(Arc::new(Store::open(&self.client, &topic).await?));
         }
         Ok(stores)
     }
@@ -96,15 +97,9 @@ pub(crate) fn client(runtime: &Runtime, login: &ClusterLogin, lane: Lane) -> Cli
 
 fn client_config(lane: Lane) -> ClientConfig {
     ClientConfig {
-        client_id: "milena-connect".to_owned(),
         request_timeout: Duration::from_secs(8),
-        connect_timeout: Duration::from_secs(5),
         api_timeout: Duration::from_secs(15),
-        // a leader that is cut off from the controller does not say that it was replaced
-        metadata_max_age: Duration::from_secs(10),
-        // a topic that a broker creates would not be compacted
-        allow_auto_create_topics: false,
         lane,
-        ..ClientConfig::default()
+        ..state_topic::client_config("milena-connect")
     }
 }

@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use milena_access::ClusterLogin;
 use milena_client::PartitionIndex;
+use milena_client::state_topic::LoadRetry;
 use milena_config::Endpoint;
 use milena_connect_api::{Error, Plugin, Result, Validator};
 use milena_http::Server;
 use milena_runtime::sync::Mutex;
-use milena_runtime::{Lane, Runtime, Signal, Task};
+use milena_runtime::{BoxFuture, Lane, Runtime, Signal, Task};
 
 use crate::inner::{Inner, client};
 use crate::local::Local;
@@ -52,6 +53,25 @@ impl Worker {
         plugins: Vec<Plugin>,
         validators: Vec<Arc<dyn Validator>>,
     ) -> std::result::Result<Worker, StartError> {
+        Worker::start_boxed(runtime, config, plugins, validators).await
+    }
+
+    /// The body of an `async fn` is compiled again in each crate that awaits it. Behind a box it is compiled only here.
+    fn start_boxed(
+        runtime: &Runtime,
+        config: WorkerConfig,
+        plugins: Vec<Plugin>,
+        validators: Vec<Arc<dyn Validator>>,
+    ) -> BoxFuture<'_, std::result::Result<Worker, StartError>> {
+        Box::pin(Worker::start_parts(runtime, config, plugins, validators))
+    }
+
+    async fn start_parts(
+        runtime: &Runtime,
+        config: WorkerConfig,
+        plugins: Vec<Plugin>,
+        validators: Vec<Arc<dyn Validator>>,
+    ) -> std::result::Result<Worker, StartError> {
         let mut plugins = Plugins::without(plugins, &config.values.list(DISABLED)).map_err(StartError)?;
         plugins.validators = validators;
         let login = match config.login.clone() {
@@ -69,18 +89,13 @@ impl Worker {
             servers.push(server.map_err(|error| StartError(error.to_string()))?);
         }
         let id = worker_id(&config, servers.first().map(Server::address));
-        let mut logged = String::new();
+        let mut retry = LoadRetry::new(runtime, "Connect waits for its topics", RETRY_INTERVAL);
         let inner = loop {
             match load(runtime, &config, &login, &plugins, &id).await {
                 Ok(inner) => break Arc::new(inner),
-                Err(Error::Retriable(reason)) if reason == logged => {}
-                Err(Error::Retriable(reason)) => {
-                    tracing::warn!("Connect waits for its topics: {reason}");
-                    logged = reason;
-                }
+                Err(Error::Retriable(reason)) => retry.after(reason).await,
                 Err(error) => return Err(StartError(error.to_string())),
             }
-            runtime.sleep(RETRY_INTERVAL).await;
         };
         api.0.with_now(|worker| *worker = Some(inner.clone()));
         runtime.spawn(Lane::Data, "connect supervisor", supervisor::run(inner.clone()));
@@ -138,12 +153,12 @@ async fn load(
     id: &str,
 ) -> Result<Inner> {
     let client = client(runtime, login, Lane::Data);
-    let configs = Store::open(runtime, &client, &config.configs).await?;
+    let configs = Store::open(&client, &config.configs).await?;
     if configs.partitions().len() != 1 {
-        return Err(Error::Fatal(format!("topic {} must have one partition", configs.name)));
+        return Err(Error::Fatal(format!("topic {} must have one partition", configs.name())));
     }
-    let offsets = Arc::new(Store::open(runtime, &client, &config.offsets).await?);
-    let statuses = Store::open(runtime, &client, &config.statuses).await?;
+    let offsets = Arc::new(Store::open(&client, &config.offsets).await?);
+    let statuses = Store::open(&client, &config.statuses).await?;
     configs.catch_up().await?;
 
     let rules = confinement::rules(config, login, &client).await?;
@@ -170,7 +185,7 @@ async fn load(
 async fn follow_configs(worker: Arc<Inner>) {
     let client = client(&worker.runtime, &worker.login, Lane::Data);
     loop {
-        if let Err(error) = worker.configs.fetch(&client, PartitionIndex(0), Duration::from_secs(2)).await {
+        if let Err(error) = worker.configs.poll(&client, PartitionIndex(0), Duration::from_secs(2)).await {
             tracing::warn!("Connect cannot read its configurations: {error}");
             worker.runtime.sleep(RETRY_INTERVAL).await;
         }

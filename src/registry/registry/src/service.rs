@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_access::{Caller, ClusterLogin};
+use milena_client::state_topic::{LoadRetry, client_config};
 use milena_client::{Client, ClientConfig};
 use milena_config::RegistryConfig;
 use milena_http::{Request, Response, Service, StatusCode, response};
@@ -38,19 +39,12 @@ impl Registry {
         config: &RegistryConfig,
     ) -> Arc<Registry> {
         let settings = ClientConfig {
-            client_id: "milena-registry".to_owned(),
             request_timeout: Duration::from_secs(5),
-            connect_timeout: Duration::from_secs(5),
             api_timeout: Duration::from_secs(10),
-            // a leader that is cut off from the controller does not say that it was replaced
-            metadata_max_age: Duration::from_secs(10),
-            // a topic that a broker creates would not be compacted
-            allow_auto_create_topics: false,
-            ..ClientConfig::default()
+            ..client_config("milena-registry")
         };
         let client = cluster.into().client(runtime, settings);
-        let topic =
-            |name| Topic { client: client.clone(), name, replication_factor: config.replication_factor };
+        let topic = |name| Topic::new(&client, name, config.replication_factor);
         let level = config.compatibility_level.parse().unwrap_or_default();
         let registry = Arc::new(Registry {
             runtime: runtime.clone(),
@@ -76,23 +70,22 @@ impl Registry {
 
     /// Creates the topic if necessary and reads it to its end. Waits for the brokers as long as it takes,
     /// unless they refuse the registry's login or deny it the topic.
-    pub async fn load(&self) -> Result<(), UnusableTopic> {
-        let mut logged = String::new();
-        loop {
-            match self.schemas.catch_up().await {
-                Ok(()) => return Ok(()),
-                Err(TopicError::Unusable(error)) => return Err(error),
-                Err(TopicError::Client(error)) if error.is_denied() => {
-                    return Err(UnusableTopic(error.to_string()));
-                }
-                Err(error) if error.to_string() == logged => {}
-                Err(error) => {
-                    logged = error.to_string();
-                    tracing::warn!("the registry waits for its topic: {logged}");
-                }
+    pub fn load(&self) -> BoxFuture<'_, Result<(), UnusableTopic>> {
+        Box::pin(async move {
+            let mut retry =
+                LoadRetry::new(&self.runtime, "the registry waits for its topic", FOLLOW_INTERVAL);
+            loop {
+                let reason = match self.schemas.catch_up().await {
+                    Ok(()) => return Ok(()),
+                    Err(TopicError::Unusable(error)) => return Err(error),
+                    Err(TopicError::Client(error)) if error.is_denied() => {
+                        return Err(UnusableTopic(error.to_string()));
+                    }
+                    Err(error) => error.to_string(),
+                };
+                retry.after(reason).await;
             }
-            self.runtime.sleep(FOLLOW_INTERVAL).await;
-        }
+        })
     }
 
     async fn answer(&self, request: Request) -> Result<Decision, ApiError> {

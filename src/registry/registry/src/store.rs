@@ -93,7 +93,7 @@ impl<C: Core> Store<C> {
                     return Err(caller.forbid(error.message).into());
                 }
                 Ok(decision) if !decision.records.is_empty() => {
-                    caller.audit(format_args!("stored in topic {}", self.topic.name));
+                    caller.audit(format_args!("stored in topic {}", self.topic.name()));
                     return Ok(decision);
                 }
                 answer => return answer,
@@ -123,7 +123,7 @@ impl<C: Core> Store<C> {
         }
         self.runtime.timeout(WRITE_PATIENCE, self.commit(call, decided)).await.map_err(|_| {
             Code::TimedOut
-                .with(format!("Topic {} is not available; a change may still take effect", self.topic.name))
+                .with(format!("Topic {} is not available; a change may still take effect", self.topic.name()))
         })?
     }
 
@@ -211,7 +211,7 @@ impl<C: Core> Store<C> {
         let position = state.position;
         for record in fetched.records.iter().filter(|record| record.offset >= position) {
             if let Err(reason) = state.core.apply(&entry(record), record.timestamp) {
-                tracing::warn!("skipped offset {} of topic {}: {reason}", record.offset, self.topic.name);
+                tracing::warn!("skipped offset {} of topic {}: {reason}", record.offset, self.topic.name());
             }
         }
         state.position = position.max(fetched.next_offset);

@@ -1,11 +1,11 @@
 //! A compacted topic with one partition, and an append that succeeds for only one writer at each offset.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use milena_batch::{BatchBuilder, Compression};
-use milena_client::{
-    Client, ClientError, Configured, FetchOptions, Fetched, NewTopic, OffsetSpec, TopicInfo,
-};
+use milena_client::state_topic::{StateTopic, ensure_topic, replication_factor};
+use milena_client::{Client, ClientError, Fetched, OffsetSpec, TopicInfo};
 use milena_types::{
     ErrorCode, Isolation, NodeId, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence, Timestamp,
     TopicId, TopicName,
@@ -18,6 +18,7 @@ use crate::call::Entry;
 const PARTITION: PartitionIndex = PartitionIndex(0);
 /// Far above the producer ids that a controller assigns. All versions that share a topic must agree on it.
 const FIRST_PRODUCER_ID: i64 = 1 << 62;
+const READ_WAIT: Duration = Duration::from_millis(100);
 const PRODUCE_TIMEOUT_MS: i32 = 3000;
 /// Batches with more records are compressed, so that a large deletion fits into one.
 const UNCOMPRESSED_RECORDS_MAX: usize = 100;
@@ -36,75 +37,57 @@ pub(crate) enum TopicError {
 }
 
 pub(crate) struct Topic {
-    pub client: Client,
-    pub name: TopicName,
+    topic: StateTopic,
     /// `None`: that of the offsets topic.
-    pub replication_factor: Option<i16>,
+    replication_factor: Option<i16>,
 }
 
 impl Topic {
+    pub fn new(client: &Client, name: TopicName, replication_factor: Option<i16>) -> Topic {
+        let topic = StateTopic { client: client.clone(), name, isolation: Isolation::ReadUncommitted };
+        Topic { topic, replication_factor }
+    }
+
+    pub fn name(&self) -> &TopicName {
+        &self.topic.name
+    }
+
     /// Creates the topic if it is missing, and checks that it keeps its records. Returns its id and log start.
     pub async fn prepare(&self) -> Result<(TopicId, Offset), TopicError> {
-        match self.client.describe_topics(std::slice::from_ref(&self.name)).await {
-            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => self.create().await?,
-            described => _ = described?,
+        if self.topic.find().await?.is_none() {
+            let factor = replication_factor(&self.topic.client, self.replication_factor).await?;
+            let configs = BTreeMap::from([("cleanup.policy".to_owned(), "compact".to_owned())]);
+            ensure_topic(&self.topic.client, self.topic.definition(1, factor, configs)).await?;
         }
+
         let start = self.offset(OffsetSpec::Earliest).await?;
         let info = self.info().await?;
         if info.partitions.len() != 1 {
             return Err(self.unusable(format!("has {} partitions, but must have one", info.partitions.len())));
         }
-        let policy = self.setting(Configured::Topic(self.name.as_str()), "cleanup.policy").await?;
-        if policy.contains("delete") {
-            return Err(
-                self.unusable(format!("would lose data with cleanup.policy={policy}: set it to compact"))
-            );
+        if let Some(problem) = self.topic.compaction_problem().await? {
+            return Err(TopicError::Unusable(UnusableTopic(problem)));
         }
         Ok((info.id, start))
     }
 
     pub fn unusable(&self, problem: String) -> TopicError {
-        TopicError::Unusable(UnusableTopic(format!("topic {} {problem}", self.name)))
-    }
-
-    async fn create(&self) -> Result<(), ClientError> {
-        // not the number of live brokers, which is too low while a cluster starts
-        let factor = match self.replication_factor {
-            Some(factor) => factor,
-            None => {
-                let broker = self.client.describe_cluster().await?.brokers.into_keys().next();
-                let broker = Configured::Broker(broker.unwrap_or(NodeId::NONE));
-                self.setting(broker, "offsets.topic.replication.factor").await?.parse().unwrap_or(-1)
-            }
-        };
-        let configs = [("cleanup.policy", "compact"), ("unclean.leader.election.enable", "false")];
-        let configs = configs.map(|(key, value)| (key.to_owned(), value.to_owned())).to_vec();
-        let topic = NewTopic { configs, ..NewTopic::new(self.name.as_str(), 1, factor) };
-        match self.client.create_topics(&[topic]).await?.pop().map(|created| created.result) {
-            Some(Err(error)) if error.code() != Some(ErrorCode::TopicAlreadyExists) => Err(error),
-            _ => Ok(()),
-        }
-    }
-
-    async fn setting(&self, of: Configured<'_>, name: &str) -> Result<String, ClientError> {
-        let found = self.client.settings(of).await?.into_iter().find(|setting| setting.name == name);
-        Ok(found.and_then(|setting| setting.value).unwrap_or_default())
+        TopicError::Unusable(UnusableTopic(format!("topic {} {problem}", self.name())))
     }
 
     /// The client's cached metadata, which reads keep up to date.
     pub async fn info(&self) -> Result<TopicInfo, ClientError> {
-        let info = self.client.cluster().await.topics.remove(&self.name);
+        let info = self.topic.client.cluster().await.topics.remove(self.name());
         info.ok_or_else(|| self.error(ErrorCode::UnknownTopicOrPartition))
     }
 
     pub async fn offset(&self, spec: OffsetSpec) -> Result<Offset, ClientError> {
-        Ok(self.client.list_offsets(&self.name, PARTITION, spec, Isolation::ReadUncommitted).await?.offset)
+        self.topic.offset(PARTITION, spec).await
     }
 
     /// Committed records from `offset` on. Waits briefly if there are none.
     pub async fn read(&self, offset: Offset) -> Result<Fetched, ClientError> {
-        let options = FetchOptions { max_wait: Duration::from_millis(100), ..FetchOptions::default() };
-        self.client.fetch(&self.name, PARTITION, offset, &options).await
+        self.topic.read(PARTITION, offset, READ_WAIT).await
     }
 
     /// Tries once to append `records` as one batch at `end`. The producer id is derived from `end`, and a
@@ -121,7 +104,7 @@ impl Topic {
         let records = Some(Records::from(batch.build(Offset::ZERO)));
         let info = self.info().await?;
         let topic = TopicProduceData {
-            name: Str::from(&self.name),
+            name: Str::from(self.name()),
             topic_id: info.id,
             partition_data: vec![PartitionProduceData {
                 index: PARTITION.get(),
@@ -137,7 +120,7 @@ impl Topic {
             ..Default::default()
         };
         let leader = info.partitions.get(&PARTITION).map_or(NodeId::NONE, |partition| partition.leader);
-        let response = self.client.connection(leader).await?.call(&request).await?;
+        let response = self.topic.client.connection(leader).await?.call(&request).await?;
         let answer = response.responses.first().and_then(|topic| topic.partition_responses.first());
         match answer.and_then(|answer| ErrorCode::from_wire(answer.error_code)) {
             Some(
@@ -148,6 +131,6 @@ impl Topic {
     }
 
     fn error(&self, code: ErrorCode) -> ClientError {
-        ClientError::Api { what: format!("topic {}", self.name), code, message: None }
+        ClientError::Api { what: format!("topic {}", self.name()), code, message: None }
     }
 }

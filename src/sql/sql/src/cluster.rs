@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use milena_access::{Caller, ClusterLogin, Need, Operation, SubjectUse};
 use milena_client::registry::{Registry, RegistryError, SchemaSource, Version};
+use milena_client::state_topic::{ensure_topic, find_topic};
 use milena_client::{Client, ClientConfig, NewTopic, TopicInfo, TopicName};
 use milena_runtime::{BoxFuture, OffLane, Runtime};
 use milena_schema::{Schema, SchemaId};
 use milena_sql_core::{Env, Stop};
-use milena_types::ErrorCode;
 
 use crate::error::{Error, Result};
 use crate::plan::{Problems, Surroundings};
@@ -128,10 +128,7 @@ impl Services for Cluster {
     fn topic<'a>(&'a self, name: &'a TopicName) -> BoxFuture<'a, Result<Option<(i32, i16)>>> {
         Box::pin(async move {
             self.require(vec![Need::topic(Operation::Describe, name)]).await?;
-            let partitions = match self.client.describe_topics(std::slice::from_ref(name)).await {
-                Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => None,
-                described => described?.topics.remove(name).map(|info| info.partitions),
-            };
+            let partitions = find_topic(&self.client, name).await?.map(|info| info.partitions);
             Ok(partitions
                 .map(|all| (all.len() as i32, all.values().next().map_or(1, |it| it.replicas.len() as i16))))
         })
@@ -141,10 +138,7 @@ impl Services for Cluster {
         Box::pin(async move {
             let own = Need::topic(Operation::Create, &topic_name(&topic.name)?);
             self.require_any(&[own.clone(), Need::cluster(Operation::Create)], own).await?;
-            match self.client.create_topics(&[topic]).await?.pop().map(|created| created.result) {
-                Some(Err(error)) if error.code() != Some(ErrorCode::TopicAlreadyExists) => Err(error.into()),
-                _ => Ok(()),
-            }
+            Ok(ensure_topic(&self.client, topic).await?)
         })
     }
 

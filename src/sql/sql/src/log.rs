@@ -6,19 +6,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use milena_client::state_topic::{StateTopic, ensure_topic, replication_factor};
 use milena_client::{
-    Client, Configured, FetchOptions, Isolation, NewTopic, Offset, OffsetSpec, PartitionIndex, Producer,
-    ProducerRecord, Record, TopicName,
+    Client, Isolation, Offset, OffsetSpec, PartitionIndex, Producer, ProducerRecord, Record, TopicName,
 };
 use milena_runtime::sync::Mutex;
 use milena_runtime::{Shared, Signal};
+use milena_types::ErrorCode;
 
 use crate::catalogue::{Applied, Catalogue, Command};
-use crate::cluster::Cluster;
 use crate::error::{Error, Result, refuse};
-use crate::services::Services;
 
 const PARTITION: PartitionIndex = PartitionIndex(0);
+const READ_WAIT: Duration = Duration::from_millis(100);
 /// The outcomes of this many entries are kept.
 const OUTCOMES_MAX: usize = 1000;
 
@@ -26,8 +26,7 @@ const OUTCOMES_MAX: usize = 1000;
 pub type Outcome = (String, Result<Applied>);
 
 pub struct Log {
-    client: Client,
-    topic: TopicName,
+    topic: StateTopic,
     /// The next offset to read. The reader holds the lock.
     next: Mutex<Offset>,
     catalogue: Shared<Arc<Catalogue>>,
@@ -46,15 +45,13 @@ struct Authors {
 }
 
 impl Log {
-    pub fn new(client: &Client, topic: TopicName) -> Log {
+    pub fn new(client: &Client, name: TopicName) -> Log {
         let runtime = client.runtime();
-        let (catalogue, outcomes) = (runtime.shared(Arc::default()), runtime.shared(BTreeMap::new()));
         Log {
-            client: client.clone(),
-            topic,
+            topic: StateTopic { client: client.clone(), name, isolation: Isolation::ReadCommitted },
             next: Mutex::new(Offset::ZERO),
-            catalogue,
-            outcomes,
+            catalogue: runtime.shared(Arc::default()),
+            outcomes: runtime.shared(BTreeMap::new()),
             changed: Signal::new(),
             authors: runtime.shared(Authors::default()),
         }
@@ -62,47 +59,30 @@ impl Log {
 
     /// Whether the topic exists, and the client's user may know that.
     pub async fn is_visible(&self) -> Result<bool> {
-        use milena_types::ErrorCode::{TopicAuthorizationFailed, UnknownTopicOrPartition};
-        match self.client.describe_topics(std::slice::from_ref(&self.topic)).await {
-            Err(error)
-                if matches!(error.code(), Some(UnknownTopicOrPartition | TopicAuthorizationFailed)) =>
-            {
-                Ok(false)
-            }
-            described => Ok(described.map(|_| true)?),
+        match self.topic.find().await {
+            Err(error) if error.code() == Some(ErrorCode::TopicAuthorizationFailed) => Ok(false),
+            found => Ok(found?.is_some()),
         }
     }
 
-    async fn setting(&self, of: Configured<'_>, name: &str) -> Result<String> {
-        let found = self.client.settings(of).await?.into_iter().find(|setting| setting.name == name);
-        Ok(found.and_then(|setting| setting.value).unwrap_or_default())
-    }
-
     /// Creates the topic if it is missing, and checks that it keeps its entries in one order.
-    pub async fn create(&self, cluster: &Cluster, replicas: Option<i16>) -> Result<()> {
-        let Some((partitions, _)) = cluster.topic(&self.topic).await? else {
-            // not the number of live brokers, which is too low while a cluster starts
-            let broker = self.client.describe_cluster().await?.brokers.into_keys().next().unwrap_or_default();
-            let usual = self.setting(Configured::Broker(broker), "offsets.topic.replication.factor").await?;
-            let mut topic =
-                NewTopic::new(self.topic.as_str(), 1, replicas.or(usual.parse().ok()).unwrap_or(-1));
-            let configs = [
-                ("cleanup.policy", "delete"),
-                ("retention.ms", "-1"),
-                ("retention.bytes", "-1"),
-                ("unclean.leader.election.enable", "false"),
-            ];
-            topic.configs = configs.map(|(key, value)| (key.to_owned(), value.to_owned())).to_vec();
-            return cluster.create_topic(topic).await.map_err(|error| Error::Unavailable(error.to_string()));
+    pub async fn create(&self, replicas: Option<i16>) -> Result<()> {
+        let topic = &self.topic;
+        let Some(info) = topic.find().await? else {
+            let factor = replication_factor(&topic.client, replicas).await?;
+            let configs = [("cleanup.policy", "delete"), ("retention.ms", "-1"), ("retention.bytes", "-1")];
+            let configs = BTreeMap::from(configs.map(|(key, value)| (key.to_owned(), value.to_owned())));
+            let created = ensure_topic(&topic.client, topic.definition(1, factor, configs)).await;
+            return created.map_err(|error| Error::Unavailable(error.to_string()));
         };
-        let of = || Configured::Topic(self.topic.as_str());
-        if partitions != 1
-            || self.setting(of(), "retention.ms").await? != "-1"
-            || self.setting(of(), "cleanup.policy").await? != "delete"
+
+        if info.partitions.len() != 1
+            || topic.setting("retention.ms").await? != "-1"
+            || topic.setting("cleanup.policy").await? != "delete"
         {
             refuse!(
                 "The topic {} must have one partition, retention.ms=-1 and cleanup.policy=delete.",
-                self.topic
+                topic.name
             );
         }
         Ok(())
@@ -115,23 +95,14 @@ impl Log {
 
     /// The catalogue with every entry that was appended before the call.
     pub async fn catch_up(&self) -> Result<Arc<Catalogue>> {
-        let end = self
-            .client
-            .list_offsets(&self.topic, PARTITION, OffsetSpec::Latest, Isolation::ReadCommitted)
-            .await?
-            .offset;
-        let options = FetchOptions {
-            max_wait: Duration::from_millis(100),
-            isolation: Isolation::ReadCommitted,
-            ..Default::default()
-        };
+        let end = self.topic.offset(PARTITION, OffsetSpec::Latest).await?;
         self.authors.with_now(|authors| _ = authors.first_end.get_or_insert(end.get()));
         let mut next = self.next.lock().await;
         if *next < end {
             // published only at the end, so that queries that were terminated long ago do not start
             let (mut catalogue, mut at) = (Catalogue::clone(&self.catalogue()), *next);
             while at < end {
-                let fetched = self.client.fetch(&self.topic, PARTITION, at, &options).await?;
+                let fetched = self.topic.read(PARTITION, at, READ_WAIT).await?;
                 fetched.records.iter().for_each(|record| self.apply(&mut catalogue, record));
                 at = fetched.next_offset;
             }
@@ -162,7 +133,7 @@ impl Log {
             tracing::warn!(
                 "the statement at offset {} of {} has no effect: {error}",
                 record.offset,
-                self.topic
+                self.topic.name
             );
         }
         self.outcomes.with_now(|outcomes| {
@@ -175,8 +146,8 @@ impl Log {
 
     /// Appends a command and applies the log up to it. Returns its offset.
     pub async fn append(&self, producer: &Producer, id: &str, command: &Command) -> Result<(i64, Applied)> {
-        let record =
-            ProducerRecord::new(self.topic.clone(), command.encode()).key(serde_json::json!(id).to_string());
+        let record = ProducerRecord::new(self.topic.name.clone(), command.encode())
+            .key(serde_json::json!(id).to_string());
         let offset = producer.send(record.partition(PARTITION)).await?.await?.offset.map_or(-1, Offset::get);
         self.authors.with_now(|authors| {
             authors.own.insert(offset);

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use milena_client::{
     Client, ClientError, CommittedOffset, CommittedOffsets, Isolation, OffsetSpec, TopicName, TopicPartition,
 };
+use milena_runtime::BoxFuture;
 use milena_types::ErrorCode;
 
 use crate::StreamsError;
@@ -25,6 +26,18 @@ impl Reset {
     /// Finds out what a reset changes, without changing it. Fails unless the application has a streams group without
     /// members.
     pub async fn plan(client: &Client, application: &str) -> Result<Reset, StreamsError> {
+        Reset::plan_boxed(client, application).await
+    }
+
+    /// Behind a box, the future is compiled only in this crate.
+    fn plan_boxed<'a>(
+        client: &'a Client,
+        application: &'a str,
+    ) -> BoxFuture<'a, Result<Reset, StreamsError>> {
+        Box::pin(Reset::find_changes(client, application))
+    }
+
+    async fn find_changes(client: &Client, application: &str) -> Result<Reset, StreamsError> {
         let described = client.describe_streams_groups(&[application]).await?.remove(application);
         let group =
             match described.ok_or_else(|| ClientError::Incomplete("describing the group".to_owned()))? {
@@ -68,6 +81,14 @@ impl Reset {
     /// Deletes the internal topics and the group with its topology, and commits the offsets. After an error, call it
     /// again.
     pub async fn apply(&self, client: &Client) -> Result<(), StreamsError> {
+        self.apply_boxed(client).await
+    }
+
+    fn apply_boxed<'a>(&'a self, client: &'a Client) -> BoxFuture<'a, Result<(), StreamsError>> {
+        Box::pin(self.make_changes(client))
+    }
+
+    async fn make_changes(&self, client: &Client) -> Result<(), StreamsError> {
         let unless_gone = |result: Result<(), ClientError>, gone| match result {
             Err(error) if error.code() != Some(gone) => Err(error),
             _ => Ok(()),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use milena_client::Client;
-use milena_runtime::{Lane, OffLane, Shared};
+use milena_runtime::{BoxFuture, Lane, OffLane, Shared};
 use milena_streams_core::Topology;
 
 use crate::control::Control;
@@ -45,7 +45,17 @@ impl Streams {
         Streams::start_on(client, topology, config, Some(off_lane.clone())).await
     }
 
-    async fn start_on(
+    /// The body of an `async fn` is compiled again in each crate that awaits it. Behind a box it is compiled only here.
+    fn start_on(
+        client: &Client,
+        topology: Topology,
+        config: StreamsConfig,
+        off_lane: Option<OffLane>,
+    ) -> BoxFuture<'_, Result<Streams, StreamsError>> {
+        Box::pin(Streams::start_parts(client, topology, config, off_lane))
+    }
+
+    async fn start_parts(
         client: &Client,
         topology: Topology,
         config: StreamsConfig,

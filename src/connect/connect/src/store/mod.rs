@@ -9,13 +9,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
+use milena_client::state_topic::{self, StateTopic, replication_factor};
 use milena_client::{
-    Client, ClientError, Configured, Delivery, FetchOptions, Isolation, NewTopic, Offset, OffsetSpec,
-    PartitionIndex, ProduceError, Producer, ProducerConfig, ProducerRecord, TopicName, TopicPartition,
+    Client, Delivery, Isolation, NewTopic, Offset, OffsetSpec, PartitionIndex, ProduceError, Producer,
+    ProducerConfig, ProducerRecord, TopicName, TopicPartition,
 };
 use milena_connect_api::{Error, Result};
 use milena_runtime::{Runtime, Shared};
-use milena_types::{ErrorCode, NodeId};
+use milena_types::ErrorCode;
 use serde_json::Value as Json;
 
 use crate::failure::{Failure, unavailable};
@@ -39,9 +40,8 @@ pub(crate) trait State: Default + Send {
 /// A topic, and its state as far as it was read.
 pub(crate) struct Store<S> {
     runtime: Runtime,
-    client: Client,
+    topic: StateTopic,
     producer: Producer,
-    pub name: TopicName,
     read: Shared<Read<S>>,
 }
 
@@ -53,33 +53,42 @@ struct Read<S> {
 
 impl<S: State> Store<S> {
     /// Creates the topic if it is missing, and checks that it keeps its records.
-    pub async fn open(runtime: &Runtime, client: &Client, topic: &StorageTopic) -> Result<Store<S>> {
-        let name = topic.name.clone();
-        let described = match client.describe_topics(std::slice::from_ref(&name)).await {
-            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {
-                create(client, topic).await?;
-                client.describe_topics(std::slice::from_ref(&name)).await
-            }
-            described => described,
+    pub async fn open(client: &Client, settings: &StorageTopic) -> Result<Store<S>> {
+        let topic = StateTopic {
+            client: client.clone(),
+            name: settings.name.clone(),
+            isolation: Isolation::ReadCommitted,
         };
-        let cluster = described.map_err(Failure::into_error)?;
-        let policy = setting(client, Configured::Topic(name.as_str()), "cleanup.policy").await?;
-        if policy.contains("delete") {
-            let message =
-                format!("topic {name} would lose data with cleanup.policy={policy}: set it to compact");
-            return Err(Error::Fatal(message));
+        let info = match topic.find().await.map_err(Failure::into_error)? {
+            Some(info) => info,
+            None => {
+                create(&topic, settings).await?;
+                topic.describe().await.map_err(Failure::into_error)?
+            }
+        };
+
+        if let Some(problem) = topic.compaction_problem().await.map_err(Failure::into_error)? {
+            return Err(Error::Fatal(problem));
         }
-        let partitions = cluster.topics.values().flat_map(|topic| topic.partitions.keys());
-        let positions = partitions.map(|partition| (*partition, Offset::ZERO)).collect();
+        Ok(Store::new(topic, info.partitions.into_keys().collect()))
+    }
+
+    /// A store that has read nothing yet.
+    pub fn new(topic: StateTopic, partitions: Vec<PartitionIndex>) -> Store<S> {
+        let runtime = topic.client.runtime().clone();
         let delivery_timeout = Duration::from_secs(20);
         let config = ProducerConfig { linger: Duration::ZERO, delivery_timeout, ..ProducerConfig::default() };
-        Ok(Store {
-            runtime: runtime.clone(),
-            client: client.clone(),
-            producer: Producer::new(client, config),
+        let positions = partitions.into_iter().map(|partition| (partition, Offset::ZERO)).collect();
+        Store {
+            producer: Producer::new(&topic.client, config),
             read: runtime.shared(Read { positions, state: S::default() }),
-            name,
-        })
+            runtime,
+            topic,
+        }
+    }
+
+    pub fn name(&self) -> &TopicName {
+        &self.topic.name
     }
 
     pub fn with<R>(&self, enter: impl FnOnce(&mut S) -> R) -> R {
@@ -92,14 +101,15 @@ impl<S: State> Store<S> {
 
     pub fn record(&self, (key, value): Entry) -> ProducerRecord {
         let value = value.map(|value| value.to_string().into());
-        ProducerRecord { key: Some(key), value, ..ProducerRecord::new(self.name.clone(), "") }
+        ProducerRecord { key: Some(key), value, ..ProducerRecord::new(self.name().clone(), "") }
     }
 
     /// Reads what is committed now. The leader that answers may not know yet that it was replaced.
     pub async fn catch_up(&self) -> Result<()> {
-        let at = |partition| TopicPartition { topic: self.name.clone(), partition };
+        let at = |partition| TopicPartition { topic: self.name().clone(), partition };
         let partitions: BTreeSet<TopicPartition> = self.partitions().into_iter().map(at).collect();
-        let ends = self.client.partition_offsets(&partitions, OffsetSpec::Latest, Isolation::ReadCommitted);
+        let ends =
+            self.topic.client.partition_offsets(&partitions, OffsetSpec::Latest, Isolation::ReadCommitted);
         for (at, end) in ends.await.map_err(Failure::into_error)? {
             self.read_to(at.partition, end.map_err(Failure::into_error)?.offset).await?;
         }
@@ -138,10 +148,10 @@ impl<S: State> Store<S> {
         let until = self.runtime.clock.now().after(READ_TIMEOUT);
         while self.position(partition) < end {
             if self.runtime.clock.now() > until {
-                return Err(unavailable(format!("{}-{partition} cannot be read to its end", self.name)));
+                return Err(unavailable(format!("{}-{partition} cannot be read to its end", self.name())));
             }
             // other requests wait behind this one on the connection
-            self.fetch(&self.client, partition, Duration::from_millis(50)).await?;
+            self.fetch(&self.topic, partition, Duration::from_millis(50)).await?;
         }
         Ok(())
     }
@@ -150,27 +160,29 @@ impl<S: State> Store<S> {
         self.read.with_now(|read| read.positions.get(&partition).copied().unwrap_or(Offset::ZERO))
     }
 
+    /// Reads once, and waits for records for at most `max_wait`. `client` has connections of its own for that.
+    pub async fn poll(&self, client: &Client, partition: PartitionIndex, max_wait: Duration) -> Result<()> {
+        let topic = StateTopic { client: client.clone(), ..self.topic.clone() };
+        self.fetch(&topic, partition, max_wait).await
+    }
+
     /// Reads once. Several reads may overlap, since each record is applied only once.
-    pub async fn fetch(&self, client: &Client, partition: PartitionIndex, max_wait: Duration) -> Result<()> {
-        let options =
-            FetchOptions { max_wait, isolation: Isolation::ReadCommitted, ..FetchOptions::default() };
-        let (records, next) =
-            match client.fetch(&self.name, partition, self.position(partition), &options).await {
-                Ok(fetched) => (fetched.records, fetched.next_offset),
-                Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
-                    let start =
-                        client.list_offsets(&self.name, partition, OffsetSpec::Earliest, options.isolation);
-                    match start.await.map_err(Failure::into_error)?.offset {
-                        start if start > self.position(partition) => (Vec::new(), start),
-                        _ => {
-                            return Err(unavailable(format!(
-                                "{error}; if the topic was replaced, restart the worker"
-                            )));
-                        }
-                    }
+    async fn fetch(&self, topic: &StateTopic, partition: PartitionIndex, max_wait: Duration) -> Result<()> {
+        let (records, next) = match topic.read(partition, self.position(partition), max_wait).await {
+            Ok(fetched) => (fetched.records, fetched.next_offset),
+            Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
+                let start =
+                    topic.offset(partition, OffsetSpec::Earliest).await.map_err(Failure::into_error)?;
+                if start <= self.position(partition) {
+                    return Err(unavailable(format!(
+                        "{error}; if the topic was replaced, restart the worker"
+                    )));
                 }
-                Err(error) => return Err(error.into_error()),
-            };
+                (Vec::new(), start)
+            }
+            Err(error) => return Err(error.into_error()),
+        };
+
         self.read.with_now(|Read { positions, state }| {
             let position = positions.entry(partition).or_insert(Offset::ZERO);
             for record in records.iter().filter(|record| record.offset >= *position) {
@@ -181,7 +193,7 @@ impl<S: State> Store<S> {
                     _ => tracing::warn!(
                         "record {} of {}-{partition} is not Connect's",
                         record.offset,
-                        self.name
+                        self.name()
                     ),
                 }
             }
@@ -191,40 +203,23 @@ impl<S: State> Store<S> {
     }
 }
 
-async fn create(client: &Client, topic: &StorageTopic) -> Result<()> {
-    let factor = match topic.replication_factor {
-        Some(factor) => factor,
-        None => default_replication_factor(client).await?,
-    };
-    let mut configs = topic.configs.0.clone();
+async fn create(topic: &StateTopic, settings: &StorageTopic) -> Result<()> {
+    let factor =
+        replication_factor(&topic.client, settings.replication_factor).await.map_err(Failure::into_error)?;
+
+    let mut configs = settings.configs.0.clone();
     configs.insert("cleanup.policy".to_owned(), "compact".to_owned());
-    configs.entry("unclean.leader.election.enable".to_owned()).or_insert_with(|| "false".to_owned());
     // only closed segments are compacted, and a worker reads the whole topic when it starts
     configs.entry("segment.bytes".to_owned()).or_insert_with(|| (16 << 20).to_string());
-    let configs = configs.into_iter().collect();
-    ensure_topic(client, NewTopic { configs, ..NewTopic::new(topic.name.as_str(), topic.partitions, factor) })
-        .await
-}
 
-/// That of the offsets topic. The number of live brokers is too low while a cluster starts.
-pub(crate) async fn default_replication_factor(client: &Client) -> Result<i16> {
-    let broker = client.describe_cluster().await.map_err(Failure::into_error)?.brokers.into_keys().next();
-    let broker = Configured::Broker(broker.unwrap_or(NodeId::NONE));
-    Ok(setting(client, broker, "offsets.topic.replication.factor").await?.parse().unwrap_or(-1))
+    ensure_topic(&topic.client, topic.definition(settings.partitions, factor, configs)).await
 }
 
 /// Creates `topic` unless it exists.
 pub(crate) async fn ensure_topic(client: &Client, topic: NewTopic) -> Result<()> {
-    let created = client.create_topics(&[topic]).await.map_err(Failure::into_error)?.pop();
-    match created.and_then(|created| created.result.err()).map(|error| (error.code(), error)) {
-        None | Some((Some(ErrorCode::TopicAlreadyExists), _)) => Ok(()),
+    match state_topic::ensure_topic(client, topic).await {
         // the missing brokers may come back
-        Some((Some(ErrorCode::InvalidReplicationFactor), error)) => Err(unavailable(error)),
-        Some((_, error)) => Err(error.into_error()),
+        Err(error) if error.code() == Some(ErrorCode::InvalidReplicationFactor) => Err(unavailable(error)),
+        created => created.map_err(Failure::into_error),
     }
-}
-
-async fn setting(client: &Client, of: Configured<'_>, name: &str) -> Result<String> {
-    let all = client.settings(of).await.map_err(ClientError::into_error)?;
-    Ok(all.into_iter().find(|setting| setting.name == name).and_then(|found| found.value).unwrap_or_default())
 }

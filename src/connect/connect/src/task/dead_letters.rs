@@ -1,8 +1,8 @@
 //! Writes the records that a sink cannot use to its dead-letter topic, as they were read.
 
+use milena_client::state_topic::{find_topic, replication_factor};
 use milena_client::{Delivery, Header, NewTopic, Producer, ProducerRecord, Record, TopicName};
 use milena_connect_api::{Config, Error, Origin, Result};
-use milena_types::ErrorCode;
 
 use super::Task;
 use super::codec::Rejection;
@@ -10,7 +10,7 @@ use crate::clients::ClientSettings;
 use crate::failure::Failure;
 use crate::keys::DEAD_LETTERS;
 use crate::security::Role;
-use crate::store::{default_replication_factor, ensure_topic};
+use crate::store::ensure_topic;
 
 pub(super) struct DeadLetters {
     topic: TopicName,
@@ -33,16 +33,10 @@ impl DeadLetters {
             Some(_) => task.worker.admin_of(config).await?,
             None => client.clone(),
         };
-        match admin.describe_topics(std::slice::from_ref(&topic)).await {
-            Ok(_) => {}
-            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {
-                let factor = match config.parse("errors.deadletterqueue.topic.replication.factor") {
-                    Ok(factor) => factor,
-                    Err(_) => default_replication_factor(&admin).await?,
-                };
-                ensure_topic(&admin, NewTopic::new(name, 1, factor)).await?;
-            }
-            Err(error) => return Err(error.into_error()),
+        if find_topic(&admin, &topic).await.map_err(Failure::into_error)?.is_none() {
+            let chosen = config.parse("errors.deadletterqueue.topic.replication.factor").ok();
+            let factor = replication_factor(&admin, chosen).await.map_err(Failure::into_error)?;
+            ensure_topic(&admin, NewTopic::new(name, 1, factor)).await?;
         }
         Ok(Some(DeadLetters {
             topic,

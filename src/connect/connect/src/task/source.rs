@@ -8,13 +8,13 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use milena_client::state_topic::find_topic;
 use milena_client::{
     Client, PartitionIndex, Payload, Producer, Timestamp, TopicName, TransactionConfig, TransactionalProducer,
 };
 use milena_connect_api::{Config, Context, Error, Offsets, Opening, Record, Result, Source};
 use milena_runtime::sync::{Semaphore, mpsc};
 use milena_runtime::{Shared, select};
-use milena_types::ErrorCode;
 
 use super::Task;
 use super::codec::{Codec, Rejection};
@@ -208,15 +208,11 @@ impl Reader<'_> {
         let topic = TopicName::new(name).map_err(|error| Error::Data(error.to_string()))?;
         if let Some(creation) = &self.creation {
             let client = &self.admin;
-            match client.describe_topics(std::slice::from_ref(&topic)).await {
-                Ok(_) => {}
-                Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {
-                    let new = creation
-                        .topic(name)
-                        .map_err(|error| Error::Fatal(format!("In topic.creation, {error}")))?;
-                    ensure_topic(client, new).await?;
-                }
-                Err(error) => return Err(error.into_error()),
+            if find_topic(client, &topic).await.map_err(Failure::into_error)?.is_none() {
+                let new = creation
+                    .topic(name)
+                    .map_err(|error| Error::Fatal(format!("In topic.creation, {error}")))?;
+                ensure_topic(client, new).await?;
             }
         }
         if self.topics.len() == KNOWN_TOPICS_MAX {

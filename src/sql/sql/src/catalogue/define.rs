@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
-use milena_client::TopicName;
 use milena_sql_core::ast::{ColumnDefinition, ColumnRole, CreateAs, CreateSource, Property, SourceKind};
 use milena_sql_core::{SqlError, parse_duration};
 
-use crate::error::{Error, Result, refuse};
+use crate::error::{Result, refuse};
 use crate::format::{Encoding, Format, Nullable};
 use crate::plan::Plan;
 use crate::settings::{DEFAULT_KEY_FORMAT, DEFAULT_VALUE_FORMAT, Properties};

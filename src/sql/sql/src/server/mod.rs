@@ -18,8 +18,9 @@ use std::time::Duration;
 
 pub use asserts::{ASSERT_TIMEOUT_MAX, timeout_of};
 use milena_access::{ClusterLogin, Creators};
+use milena_client::state_topic::LoadRetry;
 use milena_client::{Producer, ProducerConfig};
-use milena_runtime::{Lane, Runtime, Shared};
+use milena_runtime::{BoxFuture, Lane, Runtime, Shared};
 
 use crate::catalogue::Catalogue;
 use crate::cluster::Cluster;
@@ -85,20 +86,20 @@ impl Server {
 
     /// Creates or reads the command topic, and starts the queries. It waits for the brokers as long as it takes, and fails
     /// if the topic has wrong settings or has lost entries, or if a statement of the queries file fails.
-    pub async fn load(self: &Arc<Self>) -> Result<(), Error> {
-        let mut logged = String::new();
+    pub fn load(self: &Arc<Self>) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(self.load_and_follow())
+    }
+
+    async fn load_and_follow(self: &Arc<Self>) -> Result<(), Error> {
+        let mut retry = LoadRetry::new(&self.runtime, "the SQL server waits to start", FOLLOW_INTERVAL);
         loop {
             match self.load_catalogue().await {
                 Ok(()) => break,
-                Err(Error::Unavailable(reason)) if reason == logged => {}
-                Err(Error::Unavailable(reason)) => {
-                    tracing::warn!("the SQL server waits to start: {reason}");
-                    logged = reason;
-                }
+                Err(Error::Unavailable(reason)) => retry.after(reason).await,
                 Err(error) => return Err(error),
             }
-            self.runtime.sleep(FOLLOW_INTERVAL).await;
         }
+
         self.phase.with_now(|phase| *phase = Phase::Ready.max(*phase));
         let server = self.clone();
         self.runtime.spawn(Lane::Data, "sql follower", async move {
@@ -114,7 +115,7 @@ impl Server {
     }
 
     async fn load_catalogue(&self) -> Result<(), Error> {
-        self.log.create(&self.cluster, self.settings.replicas).await?;
+        self.log.create(self.settings.replicas).await?;
         self.log.catch_up().await?;
         match &self.settings.queries_file {
             Some(file) => self.apply_file(file).await,

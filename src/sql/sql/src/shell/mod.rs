@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use milena_access::ClusterLogin;
 use milena_http::{HttpClient, Url};
-use milena_runtime::Runtime;
 use milena_runtime::sync::mpsc;
+use milena_runtime::{BoxFuture, Runtime};
 use milena_sql_core::ast::{Show, Statement};
 use milena_sql_core::{Context, parse, split};
 
@@ -88,7 +88,15 @@ impl Shell {
     /// Runs one statement, and sends its answer to `events`. For `RUN SCRIPT` it returns the path, for the caller to read.
     ///
     /// Dropping the future cancels a query. Another statement may still take effect.
-    pub async fn run(&mut self, text: &str, events: &mpsc::Sender<Event>) -> Result<Option<String>, Error> {
+    pub fn run<'a>(
+        &'a mut self,
+        text: &'a str,
+        events: &'a mpsc::Sender<Event>,
+    ) -> BoxFuture<'a, Result<Option<String>, Error>> {
+        Box::pin(self.execute(text, events))
+    }
+
+    async fn execute(&mut self, text: &str, events: &mpsc::Sender<Event>) -> Result<Option<String>, Error> {
         // those of the properties that the caller has set
         self.send_warnings(events).await;
         let mut context = Context { variables: self.session.variables.clone(), ..Context::default() };

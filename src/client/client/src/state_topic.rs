@@ -1,0 +1,163 @@
+//! A topic in which a service keeps its state: creates it, checks that it keeps its records, and reads it.
+//!
+//! The Schema Registry, Connect and SQL use this. Each has its own rule for writers that compete, and applies the
+//! records itself. This module is not part of the client's API.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use milena_runtime::Runtime;
+use milena_types::{ErrorCode, Isolation, NodeId, Offset, PartitionIndex, TopicName};
+
+use crate::{
+    Client, ClientConfig, ClientError, Configured, FetchOptions, Fetched, NewTopic, OffsetSpec, TopicInfo,
+};
+
+/// A topic with the state of a service, and how it is read.
+#[derive(Clone)]
+pub struct StateTopic {
+    /// The client with the service's login.
+    pub client: Client,
+    /// The name of the topic.
+    pub name: TopicName,
+    /// What reads see of transactions.
+    pub isolation: Isolation,
+}
+
+impl StateTopic {
+    /// The request that creates the topic with `configs`. Unless they say otherwise, a replica that may lack records
+    /// never becomes its leader.
+    pub fn definition(
+        &self,
+        partitions: i32,
+        replication_factor: i16,
+        mut configs: BTreeMap<String, String>,
+    ) -> NewTopic {
+        configs.entry("unclean.leader.election.enable".to_owned()).or_insert_with(|| "false".to_owned());
+        let topic = NewTopic::new(self.name.as_str(), partitions, replication_factor);
+        NewTopic { configs: configs.into_iter().collect(), ..topic }
+    }
+
+    /// Asks a broker about the topic. `None` if it does not exist.
+    pub async fn find(&self) -> Result<Option<TopicInfo>, ClientError> {
+        find_topic(&self.client, &self.name).await
+    }
+
+    /// Like [`StateTopic::find`], for a topic that must exist.
+    pub async fn describe(&self) -> Result<TopicInfo, ClientError> {
+        describe_topic(&self.client, &self.name).await
+    }
+
+    /// The value of one of the topic's settings; empty if it has none.
+    pub async fn setting(&self, name: &str) -> Result<String, ClientError> {
+        setting(&self.client, Configured::Topic(self.name.as_str()), name).await
+    }
+
+    /// For a topic that must keep the last record of each key: a message for the operator if it does not.
+    pub async fn compaction_problem(&self) -> Result<Option<String>, ClientError> {
+        let policy = self.setting("cleanup.policy").await?;
+        if !policy.contains("delete") {
+            return Ok(None);
+        }
+        Ok(Some(format!(
+            "topic {} would lose data with cleanup.policy={policy}: set it to compact",
+            self.name
+        )))
+    }
+
+    /// The start or the end of a partition.
+    pub async fn offset(&self, partition: PartitionIndex, spec: OffsetSpec) -> Result<Offset, ClientError> {
+        let found = self.client.list_offsets(&self.name, partition, spec, self.isolation).await?;
+        Ok(found.offset)
+    }
+
+    /// The records from `offset` on. If there are none, it waits for them for at most `max_wait`.
+    pub async fn read(
+        &self,
+        partition: PartitionIndex,
+        offset: Offset,
+        max_wait: Duration,
+    ) -> Result<Fetched, ClientError> {
+        let options = FetchOptions { max_wait, isolation: self.isolation, ..FetchOptions::default() };
+        self.client.fetch(&self.name, partition, offset, &options).await
+    }
+}
+
+/// The settings of a client that keeps state in compacted topics.
+pub fn client_config(client_id: &str) -> ClientConfig {
+    ClientConfig {
+        client_id: client_id.to_owned(),
+        connect_timeout: Duration::from_secs(5),
+        // a leader that is cut off from the controller does not say that it was replaced
+        metadata_max_age: Duration::from_secs(10),
+        // a topic that a broker creates would not be compacted
+        allow_auto_create_topics: false,
+        ..ClientConfig::default()
+    }
+}
+
+/// Asks a broker about a topic. `None` if it does not exist.
+pub async fn find_topic(client: &Client, name: &TopicName) -> Result<Option<TopicInfo>, ClientError> {
+    match describe_topic(client, name).await {
+        Ok(info) => Ok(Some(info)),
+        Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+async fn describe_topic(client: &Client, name: &TopicName) -> Result<TopicInfo, ClientError> {
+    let mut cluster = client.describe_topics(std::slice::from_ref(name)).await?;
+    cluster.topics.remove(name).ok_or_else(|| ClientError::Incomplete(format!("describing topic {name}")))
+}
+
+/// Creates `topic`. It is no error if another instance of the service has done so first.
+pub async fn ensure_topic(client: &Client, topic: NewTopic) -> Result<(), ClientError> {
+    let created = client.create_topics(&[topic]).await?.pop();
+    match created.map(|created| created.result) {
+        Some(Err(error)) if error.code() != Some(ErrorCode::TopicAlreadyExists) => Err(error),
+        _ => Ok(()),
+    }
+}
+
+/// `chosen`, or else the replication factor of the offsets topic. The number of live brokers would be too low while a
+/// cluster starts.
+pub async fn replication_factor(client: &Client, chosen: Option<i16>) -> Result<i16, ClientError> {
+    if let Some(factor) = chosen {
+        return Ok(factor);
+    }
+
+    let cluster = client.describe_cluster().await?;
+    let broker = cluster.brokers.into_keys().next().unwrap_or(NodeId::NONE);
+    let factor = setting(client, Configured::Broker(broker), "offsets.topic.replication.factor").await?;
+    Ok(factor.parse().unwrap_or(-1))
+}
+
+async fn setting(client: &Client, of: Configured<'_>, name: &str) -> Result<String, ClientError> {
+    let found = client.settings(of).await?.into_iter().find(|setting| setting.name == name);
+    Ok(found.and_then(|setting| setting.value).unwrap_or_default())
+}
+
+/// The pauses of a service that cannot load its state yet. It may wait for long, so it logs only when the reason changes.
+pub struct LoadRetry {
+    runtime: Runtime,
+    /// The start of the warning, before the reason.
+    warning: &'static str,
+    interval: Duration,
+    logged: String,
+}
+
+impl LoadRetry {
+    /// For attempts that are `interval` apart.
+    pub fn new(runtime: &Runtime, warning: &'static str, interval: Duration) -> LoadRetry {
+        LoadRetry { runtime: runtime.clone(), warning, interval, logged: String::new() }
+    }
+
+    /// Waits for the next attempt, after one that has failed for `reason`.
+    pub async fn after(&mut self, reason: String) {
+        if reason != self.logged {
+            tracing::warn!("{}: {reason}", self.warning);
+            self.logged = reason;
+        }
+        self.runtime.sleep(self.interval).await;
+    }
+}
