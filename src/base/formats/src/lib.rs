@@ -1,1 +1,4 @@
 //! JSON, CSV, and Java's numbers and dates.
+
+pub mod date;
+pub mod decimal;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use milena_connect_api::{DATE, DECIMAL, Error, Result, Schema, TIME, TIMESTAMP, Type, Value};
+pub use milena_formats::date::DAY_MS;
 
 /// Returns `Error::Data` with a formatted text.
 macro_rules! refuse {
@@ -11,8 +12,6 @@ macro_rules! refuse {
     };
 }
 pub(crate) use refuse;
-
-pub const DAY_MS: i64 = 86_400_000;
 
 /// The logical types that Connect itself knows.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

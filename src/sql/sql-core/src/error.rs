@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use milena_formats::decimal::Overflow;
+
 /// A place in a script. Lines and columns count characters from 1; 0 means that the place is unknown.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Position {
@@ -86,6 +88,12 @@ pub struct EvalError(pub Box<str>);
 impl EvalError {
     pub(crate) fn new(message: impl Into<Box<str>>) -> Self {
         Self(message.into())
+    }
+}
+
+impl From<Overflow> for EvalError {
+    fn from(overflow: Overflow) -> Self {
+        Self::new(overflow.to_string())
     }
 }
 

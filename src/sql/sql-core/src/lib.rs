@@ -32,11 +32,12 @@ pub use bind::{
 pub use error::{EvalError, Position, SqlError, closest};
 pub use eval::{Env, Stop, cast};
 pub use function::{FunctionInfo, FunctionKind, function, functions};
+pub use milena_formats::date::iso::parse_timestamp as time_literal;
 pub use milena_text::float::format_double;
 pub use parser::{
     Context, MAX_DEPTH, MAX_SCRIPT_BYTES, MAX_TOKENS, Parsed, is_complete, parse, parse_duration,
     parse_expression, parse_type, split,
 };
-pub use time::{TimePattern, time_literal};
+pub use time::TimePattern;
 pub use types::{Field, MAX_PRECISION, SqlType};
 pub use value::{Decimal, MAX_VALUE_BYTES, Rounding, Value};

@@ -1,32 +1,103 @@
-//! The Gregorian calendar, for every day that a TIMESTAMP can hold.
+//! Converts between days since 1970-01-01 and dates. The year 0 is 1 BC.
+//!
+//! The formulas start each year in March, so that its leap day comes last.
 
-/// 400 years have this many days.
+/// The milliseconds of a day.
+pub const DAY_MS: i64 = 86_400_000;
+
+/// 400 Gregorian years have this many days.
 const ERA: i64 = 146_097;
-/// From 0000-03-01 to 1970-01-01. Years that start in March have their leap day last.
-const EPOCH: i64 = 719_468;
+/// The days from 1 March of the year 0 to 1970-01-01, in each calendar.
+const GREGORIAN_EPOCH: i64 = 719_468;
+const JULIAN_EPOCH: i64 = 719_470;
+/// 15 October 1582.
+const FIRST_GREGORIAN_DAY: i64 = -141_427;
 
-/// The days since 1970-01-01. Months and days past their range carry over.
-pub(super) fn days_of(year: i64, month: i64, day: i64) -> i64 {
-    let months = year * 12 + month - 3;
-    let (year, month) = (months.div_euclid(12), months.rem_euclid(12));
-    let (era, year) = (year.div_euclid(400), year.rem_euclid(400));
-    era * ERA + year * 365 + year / 4 - year / 100 + (153 * month + 2) / 5 + day - 1 - EPOCH
+/// The rules for leap years.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Calendar {
+    /// Gregorian at all times, as in ISO 8601, `java.time` and Postgres.
+    Iso,
+    /// Julian before 15 October 1582 and Gregorian from then on, as in `java.util.GregorianCalendar`.
+    JulianGregorian,
 }
 
-/// Year, month and day.
-pub(super) fn date_of(days: i64) -> (i64, i64, i64) {
-    let (era, day) = ((days + EPOCH).div_euclid(ERA), (days + EPOCH).rem_euclid(ERA));
-    let year = (day - day / 1460 + day / 36_524 - day / (ERA - 1)) / 365;
-    let day = day - (year * 365 + year / 4 - year / 100);
-    let month = (5 * day + 2) / 153;
-    (era * 400 + year + i64::from(month >= 10), (month + 2) % 12 + 1, day - (153 * month + 2) / 5 + 1)
-}
+impl Calendar {
+    /// The days since 1970-01-01. Months and days past their range carry over.
+    pub fn days_of(self, year: i64, month: i64, day: i64) -> i64 {
+        let months = year * 12 + month - 3;
+        let years = months.div_euclid(12);
+        let day_of_year = days_before(months.rem_euclid(12)) + day - 1;
 
-pub(super) fn month_length(year: i64, month: i64) -> i64 {
-    days_of(year, month + 1, 1) - days_of(year, month, 1)
+        let julian = years * 365 + years.div_euclid(4) + day_of_year;
+        let gregorian = julian - years.div_euclid(100) + years.div_euclid(400) - GREGORIAN_EPOCH;
+        if self.is_julian(gregorian) { julian - JULIAN_EPOCH } else { gregorian }
+    }
+
+    /// Year, month and day.
+    pub fn date_of(self, days: i64) -> (i64, i64, i64) {
+        let (year, day_of_year) = if self.is_julian(days) {
+            split_years(days + JULIAN_EPOCH)
+        } else {
+            // Inside a century, both calendars have the same leap years.
+            let days = days + GREGORIAN_EPOCH;
+            let centuries = (4 * days + 3).div_euclid(ERA);
+            let (years, day_of_year) = split_years(days - (ERA * centuries).div_euclid(4));
+            (100 * centuries + years, day_of_year)
+        };
+
+        let months = (5 * day_of_year + 2) / 153;
+        (year + i64::from(months >= 10), (months + 2) % 12 + 1, day_of_year - days_before(months) + 1)
+    }
+
+    /// The number of days in a month.
+    pub fn month_length(self, year: i64, month: i64) -> i64 {
+        self.days_of(year, month + 1, 1) - self.days_of(year, month, 1)
+    }
+
+    fn is_julian(self, days: i64) -> bool {
+        self == Calendar::JulianGregorian && days < FIRST_GREGORIAN_DAY
+    }
 }
 
 /// 0 for Sunday.
-pub(super) fn weekday(days: i64) -> i64 {
+pub fn weekday(days: i64) -> i64 {
     (days + 4).rem_euclid(7)
+}
+
+/// The days in the first `months` from March on.
+fn days_before(months: i64) -> i64 {
+    (153 * months + 2) / 5
+}
+
+/// Whole years, of which every fourth is a leap year, and the days that are left.
+fn split_years(days: i64) -> (i64, i64) {
+    let years = (4 * days + 3).div_euclid(1461);
+    (years, days - (1461 * years).div_euclid(4))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_calendars_differ_before_the_reform() {
+        assert_eq!(Calendar::Iso.date_of(0), (1970, 1, 1));
+        assert_eq!(Calendar::Iso.date_of(-141_428), (1582, 10, 14));
+        assert_eq!(Calendar::JulianGregorian.date_of(-141_428), (1582, 10, 4));
+        assert_eq!(Calendar::JulianGregorian.date_of(-141_427), (1582, 10, 15));
+        assert_eq!(Calendar::Iso.month_length(1500, 2), 28);
+        assert_eq!(Calendar::JulianGregorian.month_length(1500, 2), 29);
+    }
+
+    #[test]
+    fn days_and_dates_convert_back_and_forth() {
+        for calendar in [Calendar::Iso, Calendar::JulianGregorian] {
+            let far = (i32::MIN..=i32::MAX).step_by(99_991);
+            for days in (-150_000..20_000).chain(far).map(i64::from) {
+                let (year, month, day) = calendar.date_of(days);
+                assert_eq!(calendar.days_of(year, month, day), days);
+            }
+        }
+    }
 }

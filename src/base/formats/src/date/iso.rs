@@ -1,72 +1,139 @@
-//! Dates and times in ISO 8601, as casts and literals use them.
+//! Writes and reads dates, times and offsets in ISO 8601.
 
-use super::DAY;
-use super::calendar::{date_of, days_of, month_length};
-use super::zone::parse_offset;
+use super::calendar::{Calendar, DAY_MS};
 
-pub(crate) fn format_date(days: i64) -> String {
-    let (year, month, day) = date_of(days);
-    let sign = match year {
-        ..0 => "-",
-        10_000.. => "+",
-        _ => "",
-    };
-    format!("{sign}{:04}-{month:02}-{day:02}", year.abs())
+const SECOND_MICROS: i64 = 1_000_000;
+
+/// `2026-03-31`. As in Java, a year outside of 0 to 9999 has a sign.
+pub fn format_date(days: i64) -> String {
+    let mut text = String::with_capacity(32);
+    let date @ (year, ..) = Calendar::Iso.date_of(days);
+    match year {
+        ..0 => text.push('-'),
+        10_000.. => text.push('+'),
+        _ => {}
+    }
+    push_date(&mut text, date);
+    text
 }
 
-/// As in ksqlDB, without milliseconds, and without seconds if they are zero.
-pub(crate) fn format_time(millis: i32) -> String {
+/// `2026-03-31T09:30:15.250`, in UTC.
+pub fn format_timestamp(millis: i64) -> String {
+    let mut text = format_date(millis.div_euclid(DAY_MS));
+    text.push('T');
+    push_time(&mut text, millis.rem_euclid(DAY_MS) * 1000, 3);
+    text
+}
+
+/// `+02:00`, with the seconds only if there are any.
+pub fn format_offset(millis: i64) -> String {
+    let sign = if millis < 0 { '-' } else { '+' };
+    format!("{sign}{}", format_short_time(millis.abs()))
+}
+
+/// `09:30:15`, without milliseconds, and without the seconds if they are zero.
+pub fn format_short_time(millis: i64) -> String {
     match (millis / 3_600_000, millis / 60_000 % 60, millis / 1000 % 60) {
         (hour, minute, 0) => format!("{hour:02}:{minute:02}"),
         (hour, minute, second) => format!("{hour:02}:{minute:02}:{second:02}"),
     }
 }
 
-pub(crate) fn format_timestamp(millis: i64) -> String {
-    let (date, time) = (format_date(millis.div_euclid(DAY)), millis.rem_euclid(DAY));
-    format!(
-        "{date}T{:02}:{:02}:{:02}.{:03}",
-        time / 3_600_000,
-        time / 60_000 % 60,
-        time / 1000 % 60,
-        time % 1000
-    )
+/// Appends `YYYY-MM-DD`, without the sign of the year.
+pub fn push_date(out: &mut String, (year, month, day): (i64, i64, i64)) {
+    push_digits(out, year.abs(), 4);
+    for part in [month, day] {
+        out.push('-');
+        push_digits(out, part, 2);
+    }
+}
+
+/// Appends `HH:MM:SS` and 1 to 6 decimal `places`; for 0, as many as are needed.
+pub fn push_time(out: &mut String, micros: i64, places: usize) {
+    let seconds = micros / SECOND_MICROS;
+    push_digits(out, seconds / 3600, 2);
+    for part in [seconds / 60 % 60, seconds % 60] {
+        out.push(':');
+        push_digits(out, part, 2);
+    }
+
+    out.push('.');
+    push_digits(out, micros % SECOND_MICROS, 6);
+    out.truncate(match places {
+        0 => out.trim_end_matches('0').trim_end_matches('.').len(),
+        _ => out.len() - 6 + places.min(6),
+    });
+}
+
+/// Appends `number`, which is not negative, with at least `width` digits. It is much faster than `write!`.
+pub fn push_digits(out: &mut String, mut number: i64, width: usize) {
+    let mut digits = [b'0'; 20];
+    let mut start = digits.len();
+    while number > 0 {
+        start -= 1;
+        digits[start] += (number % 10) as u8;
+        number /= 10;
+    }
+    out.extend(digits[start.min(20 - width)..].iter().map(|&digit| char::from(digit)));
 }
 
 /// A number of exactly `width` digits that is below `limit`.
-pub(super) fn fixed(text: &str, width: usize, limit: i64) -> Option<i64> {
+pub fn parse_digits(text: &str, width: usize, limit: i64) -> Option<i64> {
     let is_plain = text.len() == width && text.bytes().all(|digit| digit.is_ascii_digit());
     text.parse().ok().filter(|number| is_plain && *number < limit)
 }
 
 /// The days of `2026`, `2026-03` or `2026-03-31`.
-pub(crate) fn parse_date(text: &str) -> Option<i64> {
+pub fn parse_date(text: &str) -> Option<i64> {
     let mut parts = text.splitn(3, '-');
-    let year = fixed(parts.next()?, 4, 10_000)?;
-    let month = parts.next().map_or(Some(1), |month| fixed(month, 2, 13))?;
-    let day = parts.next().map_or(Some(1), |day| fixed(day, 2, month_length(year, month) + 1))?;
-    (month > 0 && day > 0).then(|| days_of(year, month, day))
+    let year = parse_digits(parts.next()?, 4, 10_000)?;
+    let month = parse_digits(parts.next().unwrap_or("01"), 2, 13)?;
+    let day = parse_digits(parts.next().unwrap_or("01"), 2, Calendar::Iso.month_length(year, month) + 1)?;
+    (month > 0 && day > 0).then(|| Calendar::Iso.days_of(year, month, day))
 }
 
 /// The milliseconds of `09`, `09:30`, `09:30:15` or `09:30:15.25`.
-pub(crate) fn parse_time(text: &str) -> Option<i64> {
+pub fn parse_time(text: &str) -> Option<i64> {
     let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
     if fraction.len() > 9 || text.contains('.') && whole.len() != 8 {
         return None;
     }
+
     let mut parts = whole.splitn(3, ':');
-    let mut next = |limit| parts.next().map_or(Some(0), |part| fixed(part, 2, limit));
+    let mut next = |limit| parse_digits(parts.next().unwrap_or("00"), 2, limit);
     let seconds = next(24)? * 3600 + next(60)? * 60 + next(60)?;
-    Some(seconds * 1000 + fixed(&format!("{fraction:0<9}"), 9, i64::MAX)? / 1_000_000)
+    let nanos = parse_digits(&format!("{fraction:0<9}"), 9, i64::MAX)?;
+    Some(seconds * 1000 + nanos / 1_000_000)
+}
+
+/// The milliseconds of `Z`, `+2`, `+02`, `+0230`, `-02:30` or `+02:30:15`.
+pub fn parse_offset(text: &str) -> Option<i64> {
+    let (sign, digits) = match text.split_at_checked(1)? {
+        ("Z" | "z", "") => return Some(0),
+        ("+", digits) => (1, digits),
+        ("-", digits) => (-1, digits),
+        _ => return None,
+    };
+    let digits = if digits.len() == 1 { format!("0{digits}") } else { digits.replace(':', "") };
+    if !matches!(digits.len(), 2 | 4 | 6) {
+        return None;
+    }
+
+    // Java's offsets end at 18:00:00.
+    let all = parse_digits(&format!("{digits:0<6}"), 6, 180_001)?;
+    let hours = all / 10_000;
+    let minutes = all / 100 % 100;
+    let seconds = all % 100;
+    (minutes < 60 && seconds < 60).then_some(sign * 1000 * (hours * 3600 + minutes * 60 + seconds))
 }
 
 /// The milliseconds since 1970 of a text such as `2026-03`, `2026-03-31 09:30` or `2026-03-31T09:30:15.250+02:00`.
 ///
 /// Missing parts are the first of their kind; the zone is UTC unless the text has an offset.
-pub fn time_literal(text: &str) -> Option<i64> {
+pub fn parse_timestamp(text: &str) -> Option<i64> {
     let (date, time) = text.trim().split_once(['T', ' ']).unwrap_or((text.trim(), ""));
     let (time, offset) = time.split_at(time.find(['+', '-', 'Z']).unwrap_or(time.len()));
     let offset = if offset.is_empty() { 0 } else { parse_offset(offset)? };
     let time = if time.is_empty() { 0 } else { parse_time(time.trim_end())? };
-    Some(parse_date(date)? * DAY + time - offset)
+    Some(parse_date(date)? * DAY_MS + time - offset)
 }

@@ -3,23 +3,10 @@
 
 use std::fmt::Write;
 
-use crate::model::DAY_MS;
+use super::calendar::{Calendar, DAY_MS, weekday};
+use super::letters::{MONTHS, Token, WEEKDAYS, field, take_prefix, tokens, year_of_era};
 
-const MONTHS: [&str; 12] = [
-    "January",
-    "February",
-    "March",
-    "April",
-    "May",
-    "June",
-    "July",
-    "August",
-    "September",
-    "October",
-    "November",
-    "December",
-];
-const WEEKDAYS: [&str; 7] = ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
+const CALENDAR: Calendar = Calendar::JulianGregorian;
 /// Names that stand for one offset in Java, with the offset in hours. A name comes before its own prefixes.
 const ZONES: [(&str, i64); 12] = [
     ("UTC", 0),
@@ -36,9 +23,6 @@ const ZONES: [(&str, i64); 12] = [
     ("PDT", -7),
 ];
 const LETTERS: &str = "GyYMLwWDdFEuaHkKhmsSzZX";
-/// 15 October 1582 in days since 1970.
-const FIRST_GREGORIAN_DAY: i64 = -141_427;
-const JULIAN_DAY_OF_1970: i64 = 2_440_588;
 
 #[derive(Clone, Debug)]
 enum Part {
@@ -47,32 +31,34 @@ enum Part {
     Field(char, usize),
 }
 
+/// A pattern such as `yyyy-MM-dd'T'HH:mm:ss.SSS'Z'`.
 #[derive(Clone, Debug)]
 pub struct DatePattern(Vec<Part>);
 
 impl DatePattern {
+    /// Compiles a pattern.
+    ///
+    /// # Errors
+    /// If Java would refuse it, or a letter is repeated more than 100 times.
     pub fn new(pattern: &str) -> Result<DatePattern, String> {
-        let (mut parts, mut quoted) = (Vec::new(), false);
-        let mut rest = pattern.chars().peekable();
-        while let Some(next) = rest.next() {
-            if next == '\'' && rest.next_if_eq(&'\'').is_none() {
-                quoted = !quoted;
-            } else if quoted || !next.is_ascii_alphabetic() {
-                parts.push(Part::Literal(next));
-            } else {
-                let count = 1 + std::iter::from_fn(|| rest.next_if_eq(&next)).count();
-                if !LETTERS.contains(next) || (next == 'X' && count > 3) || count > 100 {
-                    return Err(format!(
-                        "`{}` is not part of a date pattern",
-                        next.to_string().repeat(count)
-                    ));
+        let mut parts = Vec::new();
+        for token in tokens(pattern) {
+            match token {
+                Token::Quoted(literal) | Token::Symbol(literal) => parts.push(Part::Literal(literal)),
+                Token::Field(letter, count) => {
+                    if !LETTERS.contains(letter) || (letter == 'X' && count > 3) || count > 100 {
+                        let written = letter.to_string().repeat(count);
+                        return Err(format!("`{written}` is not part of a date pattern"));
+                    }
+                    parts.push(Part::Field(letter, count));
                 }
-                parts.push(Part::Field(next, count));
+                Token::UnclosedQuote => return Err("a quote in the date pattern is not closed".into()),
             }
         }
-        if quoted { Err("a quote in the date pattern is not closed".into()) } else { Ok(DatePattern(parts)) }
+        Ok(DatePattern(parts))
     }
 
+    /// Prints milliseconds since 1970.
     pub fn format(&self, millis: i64) -> String {
         let mut text = String::new();
         for part in &self.0 {
@@ -106,39 +92,27 @@ fn is_number(letter: char, count: usize) -> bool {
 }
 
 fn format_field(text: &mut String, letter: char, count: usize, millis: i64) {
-    let (days, time) = (millis.div_euclid(DAY_MS), millis.rem_euclid(DAY_MS));
-    let ((year, month, day), hour) = (civil(days), time / 3_600_000);
-    let name = |name: &'static str| if count >= 4 { name } else { &name[..3] };
-    let of_era = |year: i64| {
-        let year = if year > 0 { year } else { 1 - year };
-        if count == 2 { year % 100 } else { year }
-    };
-    // weeks start on Sunday, and belong to the year of their Saturday
-    let saturday = days + 6 - weekday(days);
-    let number = match letter {
-        'G' => return text.push_str(if year > 0 { "AD" } else { "BC" }),
-        'M' | 'L' if count >= 3 => return text.push_str(name(MONTHS[month as usize - 1])),
-        'E' => return text.push_str(name(WEEKDAYS[weekday(days) as usize])),
-        'a' => return text.push_str(if hour < 12 { "AM" } else { "PM" }),
+    let value = match letter {
         'z' => return text.push_str(if count >= 4 { "Coordinated Universal Time" } else { "UTC" }),
         'Z' => return text.push_str("+0000"),
         'X' => return text.push('Z'),
-        'y' => of_era(year),
-        'Y' => of_era(civil(saturday).0),
-        'M' | 'L' => month,
-        'w' => (saturday - epoch_days(civil(saturday).0, 1, 1)) / 7 + 1,
-        'W' => (day + 5 - weekday(days)) / 7 + 1,
-        'D' => days - epoch_days(year, 1, 1) + 1,
-        'd' => day,
-        'F' => (day - 1) / 7 + 1,
-        'u' => (weekday(days) + 6) % 7 + 1,
-        'H' => hour,
-        'k' => (hour + 23) % 24 + 1,
-        'K' => hour % 12,
-        'h' => (hour + 11) % 12 + 1,
-        'm' => time / 60_000 % 60,
-        's' => time / 1000 % 60,
-        _ => time % 1000,
+        'u' => (weekday(millis.div_euclid(DAY_MS)) + 6) % 7 + 1,
+        'S' => millis.rem_euclid(1000),
+        _ => field(CALENDAR, letter, millis).expect("a compiled pattern has only known letters"),
+    };
+
+    let name = |names: &[&'static str]| {
+        let name = names[value as usize - 1];
+        if count >= 4 { name } else { name.get(..3).unwrap_or(name) }
+    };
+    let number = match letter {
+        'G' => return text.push_str(name(&["BC", "AD"])),
+        'M' | 'L' if count >= 3 => return text.push_str(name(&MONTHS)),
+        'E' => return text.push_str(name(&WEEKDAYS)),
+        'a' => return text.push_str(name(&["AM", "PM"])),
+        'y' | 'Y' if count == 2 => year_of_era(value) % 100,
+        'Y' => year_of_era(value),
+        _ => value,
     };
     let _ = write!(text, "{number:0count$}");
 }
@@ -200,10 +174,10 @@ impl Parsed {
     fn millis(&self) -> Option<i64> {
         let year = if self.is_bc { 1 - self.year } else { self.year };
         let days = if self.by_week || self.week.is_some() {
-            let new_year = epoch_days(year, 1, 1);
+            let new_year = CALENDAR.days_of(year, 1, 1);
             new_year - weekday(new_year) + (self.week.unwrap_or(1) - 1) * 7 + self.weekday
         } else {
-            epoch_days(year + (self.month - 1).div_euclid(12), (self.month - 1).rem_euclid(12) + 1, self.day)
+            CALENDAR.days_of(year, self.month, self.day)
         };
         days.checked_mul(DAY_MS)?.checked_add(self.hour_of_day.unwrap_or(self.hour) * 3_600_000 + self.millis)
     }
@@ -215,11 +189,6 @@ fn take_number(text: &mut &str, most: usize) -> Option<i64> {
     let (digits, rest) = text.split_at(length);
     *text = rest;
     digits.parse::<i32>().ok().map(i64::from)
-}
-
-fn take_prefix(text: &mut &str, prefix: &str) -> bool {
-    let found = text.split_at_checked(prefix.len()).filter(|(start, _)| start.eq_ignore_ascii_case(prefix));
-    found.map(|(_, rest)| *text = rest).is_some()
 }
 
 /// The position of the name that `text` starts with, in full or with its first three letters.
@@ -252,32 +221,4 @@ fn take_zone(text: &mut &str, letter: char, count: usize) -> Option<i64> {
         return None;
     }
     Some(sign * (hours * 60 + take_number(text, 2).filter(|minutes| (0..60).contains(minutes))?))
-}
-
-/// 0 is Sunday.
-fn weekday(days: i64) -> i64 {
-    (days + 4).rem_euclid(7)
-}
-
-/// Year, month and day of a day since 1970. Both directions count years from March, so the leap day comes last.
-pub fn civil(days: i64) -> (i64, i64, i64) {
-    let julian_day = days + JULIAN_DAY_OF_1970;
-    let (centuries, in_century) = if days >= FIRST_GREGORIAN_DAY {
-        let centuries = (4 * (julian_day + 32_044) + 3) / 146_097;
-        (centuries, julian_day + 32_044 - 146_097 * centuries / 4)
-    } else {
-        (0, julian_day + 32_082)
-    };
-    let years = (4 * in_century + 3).div_euclid(1461);
-    let in_year = in_century - (1461 * years).div_euclid(4);
-    let month = (5 * in_year + 2) / 153;
-    let year = 100 * centuries + years - 4800 + month / 10;
-    (year, month + 3 - 12 * (month / 10), in_year - (153 * month + 2) / 5 + 1)
-}
-
-pub fn epoch_days(year: i64, month: i64, day: i64) -> i64 {
-    let (years, month) = if month < 3 { (year + 4799, month + 9) } else { (year + 4800, month - 3) };
-    let base = day + (153 * month + 2) / 5 + 365 * years + years.div_euclid(4) - JULIAN_DAY_OF_1970;
-    let gregorian = base - years.div_euclid(100) + years.div_euclid(400) - 32_045;
-    if gregorian >= FIRST_GREGORIAN_DAY { gregorian } else { base - 32_083 }
 }

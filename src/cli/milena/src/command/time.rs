@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use milena_formats::date::{DAY_MS, iso};
 use milena_types::Timestamp;
 
 const SECOND_MS: i64 = 1_000;
 const MINUTE_MS: i64 = 60 * SECOND_MS;
 const HOUR_MS: i64 = 60 * MINUTE_MS;
-const DAY_MS: i64 = 24 * HOUR_MS;
 
 /// Parses `2026-11-05T14:30:00.000+01:00`. Everything after the day may be missing. Without a time zone, it
 /// is UTC, as in Kafka's tools. `@` and a number are milliseconds since 1970.
@@ -24,23 +24,24 @@ pub fn parse_time(text: &str) -> Result<Timestamp, String> {
     read_time(text.trim()).filter(|time| *time >= 0).map(Timestamp).ok_or_else(expected)
 }
 
+/// Unlike `iso::parse_timestamp`, it wants the day and the minutes, and takes `t`, `z` and a decimal comma.
 fn read_time(text: &str) -> Option<i64> {
-    let (date, time) = text.split_once(['T', 't', ' ']).unwrap_or((text, ""));
-    let mut date = date.splitn(3, '-');
-    let (year, month, day) = (digits(date.next()?, 4)?, digits(date.next()?, 2)?, digits(date.next()?, 2)?);
-    let days = days_since_1970(year, month, day)?;
-    if time.is_empty() {
-        return text.len().eq(&"2026-11-05".len()).then_some(days * DAY_MS);
-    }
+    let (date, time) = text.split_once(['T', 't', ' ']).unwrap_or((text, "00:00"));
     let (time, offset) = split_zone(time)?;
-    let mut parts = time.splitn(3, ':');
-    let (hour, minute) = (digits(parts.next()?, 2)?, digits(parts.next()?, 2)?);
-    let (second, fraction) = parts.next().map_or(Some((0, 0)), read_seconds)?;
-    if hour > 23 || minute > 59 || second > 59 {
+    if date.len() != "2026-11-05".len() || !time.contains(':') {
         return None;
     }
-    let of_day = hour * HOUR_MS + minute * MINUTE_MS + second * SECOND_MS + fraction;
-    Some(days * DAY_MS + of_day - offset)
+
+    let of_day = match time.split_once(['.', ',']) {
+        None => iso::parse_time(time)?,
+        Some((_, fraction))
+            if fraction.is_empty() || !fraction.bytes().all(|digit| digit.is_ascii_digit()) =>
+        {
+            return None;
+        }
+        Some((seconds, fraction)) => iso::parse_time(&format!("{seconds}.{fraction:.3}"))?,
+    };
+    Some(iso::parse_date(date)? * DAY_MS + of_day - offset)
 }
 
 /// Separates the time zone, and returns its offset from UTC in milliseconds.
@@ -57,50 +58,13 @@ fn split_zone(time: &str) -> Option<(&str, i64)> {
         5 => zone.split_once(':')?,
         _ => return None,
     };
-    let (hours, minutes) = (digits(hours, 2)?, digits(minutes, 2)?);
-    (hours <= 18 && minutes <= 59)
-        .then_some((time.trim_end(), sign * (hours * HOUR_MS + minutes * MINUTE_MS)))
-}
-
-/// Seconds, and the milliseconds of their fraction.
-fn read_seconds(text: &str) -> Option<(i64, i64)> {
-    let Some((seconds, fraction)) = text.split_once(['.', ',']) else { return Some((digits(text, 2)?, 0)) };
-    let is_number = !fraction.is_empty() && fraction.bytes().all(|digit| digit.is_ascii_digit());
-    let milliseconds = format!("{fraction:0<3}");
-    is_number.then(|| Some((digits(seconds, 2)?, milliseconds[..3].parse().ok()?)))?
-}
-
-/// A number with exactly `count` digits.
-fn digits(text: &str, count: usize) -> Option<i64> {
-    (text.len() == count && text.bytes().all(|digit| digit.is_ascii_digit())).then(|| text.parse().ok())?
-}
-
-/// Days from 1970-01-01 to a day of the Gregorian calendar; `None` if there is no such day.
-fn days_since_1970(year: i64, month: i64, day: i64) -> Option<i64> {
-    let is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-    let lengths = [31, if is_leap { 29 } else { 28 }, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
-    let length = *lengths.get(usize::try_from(month).ok()?.checked_sub(1)?)?;
-    if day < 1 || day > length || year < 1 {
-        return None;
-    }
-    let before = year - 1;
-    let years = before * 365 + before / 4 - before / 100 + before / 400 - 719_162;
-    Some(years + lengths.iter().take(month as usize - 1).sum::<i64>() + day - 1)
+    let offset = iso::parse_digits(hours, 2, 19)? * HOUR_MS + iso::parse_digits(minutes, 2, 60)? * MINUTE_MS;
+    Some((time.trim_end(), sign * offset))
 }
 
 /// Writes a time like `2026-11-05T14:30:00.000Z`.
 pub fn show_time(Timestamp(time): Timestamp) -> String {
-    let (days, of_day) = (time.div_euclid(DAY_MS), time.rem_euclid(DAY_MS));
-    // the year is at most one too small, since 400 years have 146,097 days
-    let mut year = (days * 400).div_euclid(146_097) + 1970;
-    year += i64::from(days_since_1970(year + 1, 1, 1).is_some_and(|next| next <= days));
-    year -= i64::from(days_since_1970(year, 1, 1).is_some_and(|first| first > days));
-    let is_begun = |month: &i64| days_since_1970(year, *month, 1).is_some_and(|first| first <= days);
-    let month = (1..=12).rev().find(is_begun).unwrap_or(1);
-    let day = days - days_since_1970(year, month, 1).unwrap_or(days) + 1;
-    let (hour, minute) = (of_day / HOUR_MS, of_day / MINUTE_MS % 60);
-    let (second, millisecond) = (of_day / SECOND_MS % 60, of_day % SECOND_MS);
-    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{millisecond:03}Z")
+    format!("{}Z", iso::format_timestamp(time).trim_start_matches('+'))
 }
 
 /// Parses a duration: `P1DT2H30M` as Kafka's tools want it, or `1d2h30m`. Units are d, h, m, s and ms.

@@ -89,9 +89,9 @@ fn number(text: &str) -> Option<Data> {
         return kinds.iter().find_map(|kind| integer_as(kind, whole).ok()).map(typed);
     }
     Some(match (text.parse::<f32>().ok()?, text.parse::<f64>().ok()?) {
-        (single, _) if single.is_finite() && decimal.scale != 0 => typed(Value::Float32(single)),
-        (_, double) if double.is_finite() && decimal.scale != 0 => typed(Value::Float64(double)),
-        _ => Data::new(&Arc::new(Schema::decimal(decimal.scale)), Value::Bytes(decimal.to_bytes())),
+        (single, _) if single.is_finite() && decimal.scale() != 0 => typed(Value::Float32(single)),
+        (_, double) if double.is_finite() && decimal.scale() != 0 => typed(Value::Float64(double)),
+        _ => Data::new(&Arc::new(Schema::decimal(decimal.scale())), Value::Bytes(decimal.to_bytes())),
     })
 }
 

@@ -1,10 +1,9 @@
 //! Java's ways to print and parse numbers, dates and values, which Connect's formats expose.
 
-mod dates;
 mod decimal;
 mod text;
 
-pub use dates::{DatePattern, civil, epoch_days};
 pub use decimal::Decimal;
+pub use milena_formats::date::DatePattern;
 pub use milena_text::float::Float;
 pub use text::{ISO_DATE, ISO_TIME, ISO_TIMESTAMP, iso_text, plain_text, to_java_string};

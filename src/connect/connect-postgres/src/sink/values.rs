@@ -1,10 +1,12 @@
 //! The column type for a field, and its values as text that Postgres reads. Pure.
 
 use milena_connect_api::{DATE, DECIMAL, Schema, TIME, TIMESTAMP, Type, Value};
-use num_bigint::{BigInt, Sign};
+use milena_formats::date::Calendar;
+use milena_formats::date::iso::{push_date, push_time};
+use milena_formats::decimal::Decimal;
 
 use super::settings::Flavor;
-use crate::calendar::{self, DAY, FIRST_DAY, FIRST_MILLISECOND, LAST_DAY, LAST_MILLISECOND};
+use crate::calendar::{DAY, FIRST_DAY, FIRST_MILLISECOND, LAST_DAY, LAST_MILLISECOND};
 use crate::unavailable::PLACEHOLDER;
 use crate::{integer, to_hex};
 
@@ -174,15 +176,7 @@ fn decimal(bytes: &[u8], scale: i32) -> Option<String> {
     if bytes.len() > MAX_DECIMAL_BYTES || scale.unsigned_abs() > MAX_SCALE {
         return None;
     }
-    let (number, places) = (BigInt::from_signed_bytes_be(bytes), scale.unsigned_abs() as usize);
-    let mut text = number.magnitude().to_string();
-    if scale > 0 {
-        text.insert_str(0, &"0".repeat((places + 1).saturating_sub(text.len())));
-        text.insert(text.len() - places, '.');
-    } else {
-        text += &"0".repeat(places);
-    }
-    Some(if number.sign() == Sign::Minus { format!("-{text}") } else { text })
+    Some(Decimal::from_be_bytes_unlimited(bytes, scale.into()).to_string())
 }
 
 /// From a little-endian number. Without a fixed length, leading zeros are not known.
@@ -223,7 +217,7 @@ fn moment(logical: Logical, number: i64) -> Option<String> {
         (Logical::Date, days) => (i32::try_from(days).ok()?.into(), None),
         (Logical::Timestamp(units), _) => (split(units).0, Some(split(units).1)),
         (Logical::Time(units), 0..) => {
-            calendar::push_time(&mut text, split(units).0.checked_mul(DAY)?.checked_add(split(units).1)?, 0);
+            push_time(&mut text, split(units).0.checked_mul(DAY)?.checked_add(split(units).1)?, 0);
             return Some(text);
         }
         (Logical::Duration, _) => {
@@ -231,11 +225,11 @@ fn moment(logical: Logical, number: i64) -> Option<String> {
         }
         _ => return None,
     };
-    let (year, month, day) = calendar::date(days);
-    calendar::push_date(&mut text, (if year > 0 { year } else { 1 - year }, month, day));
+    let (year, month, day) = Calendar::Iso.date_of(days);
+    push_date(&mut text, (if year > 0 { year } else { 1 - year }, month, day));
     if let Some(micros) = micros {
         text.push(' ');
-        calendar::push_time(&mut text, micros, 0);
+        push_time(&mut text, micros, 0);
         text.push_str("+00");
     }
     Some(if year > 0 { text } else { text + " BC" })

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use milena_connect_api::{Data, Field, Header, Headers, Record, Schema, Type, Value};
+use milena_formats::date::iso::push_digits;
 
 use super::envelope::{named, optional, required, source_field, text, transaction_field};
 use super::pgoutput::Lsn;
 use super::settings::Settings;
 use super::table::Table;
 use super::types::Binary;
-use crate::calendar::push_digits;
 
 /// The release of Debezium whose events these equal.
 const VERSION: &str = "3.7.1.Final";

@@ -46,7 +46,7 @@ pub(crate) fn decimals(op: Arithmetic, left: &Value, right: &Value, precision: u
         Arithmetic::Divide => left.divided_by(&right, scale).ok_or_else(by_zero)?,
         Arithmetic::Remainder => left.remainder(&right).ok_or_else(by_zero)?,
     };
-    result.fit(precision, scale).map(Value::Decimal)
+    Ok(result.fit(precision, scale)?.into())
 }
 
 /// For values without a schema. Integers and decimals give an exact result, which never wraps around. JSON does
@@ -93,7 +93,7 @@ fn exact_decimals(op: Arithmetic, left: &Value, right: &Value) -> Option<Decimal
         Arithmetic::Divide => return None,
         Arithmetic::Remainder => left.remainder(&right)?,
     };
-    (result.precision() <= MAX_PRECISION && result.scale() < MAX_PRECISION).then_some(result)
+    (result.precision() <= MAX_PRECISION && result.scale() < i64::from(MAX_PRECISION)).then_some(result)
 }
 
 pub(crate) fn negate(number: &Value) -> Value {

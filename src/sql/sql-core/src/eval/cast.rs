@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use milena_formats::date::iso;
 use milena_text::float::parse_float;
 
 use super::Outcome;
 use crate::error::excerpt;
 use crate::function::decode_base64;
-use crate::time::{DAY, iso};
+use crate::time::DAY;
 use crate::value::to_json;
 use crate::{Decimal, EvalError, Field, Rounding, SqlType, Value, time_literal};
 

@@ -81,7 +81,7 @@ fn abs(a: &Args<'_>) -> Outcome {
 /// Rounding can add a digit that the type has no room for.
 fn fitted(number: &Decimal, ty: &SqlType) -> Outcome {
     match ty {
-        SqlType::Decimal { precision, scale } => number.fit(*precision, *scale).map(Value::Decimal),
+        SqlType::Decimal { precision, scale } => Ok(number.fit(*precision, *scale)?.into()),
         _ => Ok(number.clone().into()),
     }
 }
@@ -107,7 +107,7 @@ fn log(a: &Args<'_>) -> Outcome {
 fn round_untyped(number: &Value, places: i64, rounding: Rounding) -> Outcome {
     let exact = number.as_exact().or_else(|| Decimal::from_f64(number.as_f64()?));
     let exact = exact.ok_or_else(|| EvalError::new("Cannot round NaN or infinity."))?;
-    let scale = places.clamp(0, i64::from(exact.scale())) as u32;
+    let scale = places.clamp(0, exact.scale());
     let rounded = exact.round(places, rounding).rescale(scale, rounding);
 
     Ok(match i64::try_from(rounded.unscaled()) {

@@ -2,41 +2,26 @@
 
 use std::fmt::Write;
 
-use super::calendar::{date_of, days_of, weekday};
+use milena_formats::date::iso::format_offset;
+use milena_formats::date::{Calendar, letters, weekday};
+
 use super::pattern::{Item, TimePattern, Unit};
-use super::zone::format_offset;
 use super::{DAY, Zone};
 use crate::EvalError;
 use crate::error::excerpt;
 
-/// The value of a pattern letter at a local time. Weeks start on Sunday; the first has the 1st of January.
-pub(super) fn field(letter: char, local: i64) -> i64 {
-    let (days, time) = (local.div_euclid(DAY), local.rem_euclid(DAY));
-    let ((year, month, day), hour) = (date_of(days), time / 3_600_000);
-    let saturday = days - weekday(days) + 6;
+/// The value of a pattern letter at a local time.
+fn field(letter: char, local: i64) -> i64 {
+    let days = local.div_euclid(DAY);
+    let time = local.rem_euclid(DAY);
     match letter {
-        'G' => 1 + i64::from(year > 0),
-        'u' => year,
-        'y' => year.max(1 - year),
-        'Y' => date_of(saturday).0,
-        'w' => (saturday - days_of(date_of(saturday).0, 1, 1)) / 7 + 1,
-        'W' => (day - 1 + weekday(days - day + 1)) / 7 + 1,
-        'F' => (day - 1) / 7 + 1,
-        'Q' | 'q' => (month + 2) / 3,
-        'M' | 'L' => month,
-        'd' => day,
-        'D' => days - days_of(year, 1, 0),
-        'E' | 'e' | 'c' => weekday(days) + 1,
-        'a' => hour / 12 + 1,
-        'H' => hour,
-        'k' => (hour + 23) % 24 + 1,
-        'K' => hour % 12,
-        'h' => (hour + 11) % 12 + 1,
-        'm' => time / 60_000 % 60,
-        's' => time / 1000 % 60,
+        'u' => Calendar::Iso.date_of(days).0,
+        'Q' | 'q' => (field('M', local) + 2) / 3,
+        'e' | 'c' => weekday(days) + 1,
         'A' => time,
         'N' => time * 1_000_000,
-        _ => time % 1000 * 1_000_000,
+        'S' | 'n' => time % 1000 * 1_000_000,
+        _ => letters::field(Calendar::Iso, letter, local).expect("a compiled pattern has only known letters"),
     }
 }
 

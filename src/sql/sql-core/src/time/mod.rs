@@ -1,16 +1,13 @@
-//! Dates and times: the calendar, zones, ISO 8601 text and Java's patterns.
+//! Time zones, and the patterns of Java's `DateTimeFormatter`, which need them.
+//!
+//! They are not in `milena-text`, so that the client library does not link the rules of all zones.
 
-mod calendar;
 mod format;
-pub(crate) mod iso;
 mod pattern;
 mod read;
 mod zone;
 
-pub use iso::time_literal;
+pub(crate) use milena_formats::date::DAY_MS as DAY;
 pub use pattern::TimePattern;
 pub(crate) use pattern::Unit;
 pub(crate) use zone::Zone;
-
-/// The milliseconds of a day.
-pub(crate) const DAY: i64 = 86_400_000;

@@ -1,7 +1,6 @@
 //! Compiles the patterns of Java's `DateTimeFormatter`, for the English of the United States.
 
-use std::iter::Peekable;
-use std::str::Chars;
+use milena_formats::date::letters::{MONTHS, Token, WEEKDAYS, tokens};
 
 use crate::EvalError;
 use crate::error::excerpt;
@@ -9,21 +8,6 @@ use crate::error::excerpt;
 const MAX_PATTERN_BYTES: usize = 1000;
 const MAX_OPTIONAL_DEPTH: usize = 16;
 
-const MONTHS: [&str; 12] = [
-    "January",
-    "February",
-    "March",
-    "April",
-    "May",
-    "June",
-    "July",
-    "August",
-    "September",
-    "October",
-    "November",
-    "December",
-];
-const WEEKDAYS: [&str; 7] = ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
 const QUARTERS: [&str; 4] = ["1st quarter", "2nd quarter", "3rd quarter", "4th quarter"];
 
 /// A pattern such as `yyyy-MM-dd'T'HH:mm:ss.SSSX`.
@@ -102,35 +86,24 @@ impl Item {
     }
 }
 
-fn quoted(rest: &mut Peekable<Chars<'_>>, items: &mut Vec<Item>) -> Result<(), String> {
-    if rest.next_if_eq(&'\'').is_some() {
-        items.push(Item::Literal('\''));
-        return Ok(());
-    }
-    loop {
-        let character = rest.next().ok_or("a quote is not closed")?;
-        if character == '\'' && rest.next_if_eq(&'\'').is_none() {
-            return Ok(());
-        }
-        items.push(Item::Literal(character));
-    }
-}
-
-fn section(rest: &mut Peekable<Chars<'_>>, depth: usize) -> Result<Vec<Item>, String> {
+fn section(rest: &mut std::vec::IntoIter<Token>, depth: usize) -> Result<Vec<Item>, String> {
     let mut items = Vec::new();
-    while let Some(character) = rest.next() {
-        match character {
-            '\'' => quoted(rest, &mut items)?,
-            '[' if depth < MAX_OPTIONAL_DEPTH => items.push(Item::Optional(section(rest, depth + 1)?)),
-            ']' if depth > 0 => break,
-            '[' | ']' | '{' | '}' | '#' => return Err(format!("{character} must be in quotes here")),
-            letter if letter.is_ascii_alphabetic() => {
-                let count = 1 + std::iter::from_fn(|| rest.next_if_eq(&letter)).count();
+    while let Some(token) = rest.next() {
+        match token {
+            Token::Symbol('[') if depth < MAX_OPTIONAL_DEPTH => {
+                items.push(Item::Optional(section(rest, depth + 1)?));
+            }
+            Token::Symbol(']') if depth > 0 => break,
+            Token::Symbol(reserved @ ('[' | ']' | '{' | '}' | '#')) => {
+                return Err(format!("{reserved} must be in quotes here"));
+            }
+            Token::Symbol(literal) | Token::Quoted(literal) => items.push(Item::Literal(literal)),
+            Token::Field(letter, count) => {
                 let unknown =
                     || format!("{} is not a supported field", letter.to_string().repeat(count.min(20)));
                 items.push(Item::of(letter, count).ok_or_else(unknown)?);
             }
-            other => items.push(Item::Literal(other)),
+            Token::UnclosedQuote => return Err("a quote is not closed".to_owned()),
         }
     }
     Ok(items)
@@ -143,7 +116,7 @@ impl TimePattern {
     /// If Java would refuse it, or it has one of the fields `B`, `g`, `p`, `v` and `zzzz`.
     pub fn new(pattern: &str) -> Result<Self, EvalError> {
         let items = match pattern.len() {
-            ..=MAX_PATTERN_BYTES => section(&mut pattern.chars().peekable(), 0),
+            ..=MAX_PATTERN_BYTES => section(&mut tokens(pattern).into_iter(), 0),
             _ => Err("it is too long".to_owned()),
         };
         let items =

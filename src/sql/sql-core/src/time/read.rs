@@ -1,9 +1,11 @@
 //! Reads a date or time by a pattern.
 
-use super::calendar::{days_of, month_length};
-use super::format::{cut, field};
+use milena_formats::date::iso::parse_offset;
+use milena_formats::date::letters::take_prefix;
+use milena_formats::date::{Calendar, weekday};
+
+use super::format::cut;
 use super::pattern::{Item, TimePattern, Unit};
-use super::zone::parse_offset;
 use super::{DAY, Zone};
 use crate::EvalError;
 use crate::error::excerpt;
@@ -43,9 +45,7 @@ fn reserved_digits(following: &[Item]) -> usize {
 
 impl Reader<'_> {
     fn eat(&mut self, word: &str) -> bool {
-        let found =
-            self.rest.split_at_checked(word.len()).filter(|(front, _)| front.eq_ignore_ascii_case(word));
-        found.inspect(|(_, rest)| self.rest = rest).is_some()
+        take_prefix(&mut self.rest, word)
     }
 
     fn read(&mut self, items: &[Item]) -> Option<()> {
@@ -152,12 +152,18 @@ impl Reader<'_> {
     fn days(&self) -> Result<i64, ()> {
         let year = self.get("yuY", -999_999, 999_999)?.unwrap_or(1970);
         let year = if self.get("G", 1, 2)? == Some(1) { 1 - year } else { year };
-        if let Some(day) = self.get("D", 1, days_of(year + 1, 1, 1) - days_of(year, 1, 1))? {
-            return Ok(days_of(year, 1, day));
+        let year_length = Calendar::Iso.days_of(year + 1, 1, 1) - Calendar::Iso.days_of(year, 1, 1);
+        if let Some(day) = self.get("D", 1, year_length)? {
+            return Ok(Calendar::Iso.days_of(year, 1, day));
         }
-        let (month, day) = (self.get("ML", 1, 12)?.unwrap_or(1), self.get("d", 1, 31)?.unwrap_or(1));
-        // Java's default rules read the 31st of a shorter month as its last day.
-        Ok(days_of(year, month, if self.is_lenient { day } else { day.min(month_length(year, month)) }))
+
+        let month = self.get("ML", 1, 12)?.unwrap_or(1);
+        let mut day = self.get("d", 1, 31)?.unwrap_or(1);
+        if !self.is_lenient {
+            // Java's default rules read the 31st of a shorter month as its last day.
+            day = day.min(Calendar::Iso.month_length(year, month));
+        }
+        Ok(Calendar::Iso.days_of(year, month, day))
     }
 
     fn time(&self) -> Result<i64, ()> {
@@ -184,7 +190,7 @@ impl Reader<'_> {
         let (days, time) = (self.days().ok()?, self.time().ok()?);
         let is_whole_date = self.has("yu") && self.has("dD") && !self.is_lenient;
         let contradicts =
-            |(letter, value): &(char, i64)| "Eec".contains(*letter) && field('E', days * DAY) != *value;
+            |(letter, value): &(char, i64)| "Eec".contains(*letter) && weekday(days) + 1 != *value;
         if is_whole_date && self.fields.iter().any(contradicts) {
             return None;
         }

@@ -2,9 +2,9 @@
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use milena_formats::date::iso::{format_offset, parse_offset};
 
 use super::DAY;
-use super::iso::fixed;
 use crate::EvalError;
 use crate::error::excerpt;
 
@@ -19,27 +19,6 @@ enum Rules {
     /// Milliseconds ahead of UTC.
     Fixed(i64),
     Region(TimeZone),
-}
-
-/// The milliseconds of `Z`, `+2`, `+02`, `+0230`, `-02:30` or `+02:30:15`.
-pub(super) fn parse_offset(text: &str) -> Option<i64> {
-    let (sign, digits) = match text.split_at_checked(1)? {
-        ("Z" | "z", "") => return Some(0),
-        ("+", digits) => (1000, digits),
-        ("-", digits) => (-1000, digits),
-        _ => return None,
-    };
-    let digits = if digits.len() == 1 { format!("0{digits}") } else { digits.replace(':', "") };
-    let all = fixed(&format!("{digits:0<6}"), 6, 180_001).filter(|_| matches!(digits.len(), 2 | 4 | 6))?;
-    let (hours, minutes, seconds) = (all / 10_000, all / 100 % 100, all % 100);
-    (minutes < 60 && seconds < 60).then_some(sign * (hours * 3600 + minutes * 60 + seconds))
-}
-
-/// `+02:00`, with the seconds only if there are any.
-pub(super) fn format_offset(millis: i64) -> String {
-    let (sign, all) = (if millis < 0 { '-' } else { '+' }, millis.abs() / 1000);
-    let seconds = if all % 60 == 0 { String::new() } else { format!(":{:02}", all % 60) };
-    format!("{sign}{:02}:{:02}{seconds}", all / 3600, all / 60 % 60)
 }
 
 /// The rules are known from year -9999 to 9999.

@@ -92,7 +92,7 @@ impl Value {
             }
             Self::Decimal(number) => {
                 put_bytes(out, DECIMAL, &number.to_be_bytes());
-                put_number(out, i64::from(number.scale()));
+                put_number(out, number.scale());
             }
             Self::String(text) => put_bytes(out, STRING, text.as_bytes()),
             Self::Bytes(bytes) => put_bytes(out, BYTES, bytes),

@@ -1,7 +1,6 @@
 //! The values of columns and expressions.
 
 mod codec;
-mod decimal;
 mod order;
 mod text;
 mod untyped;
@@ -10,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-pub use decimal::{Decimal, Rounding};
+pub use milena_formats::decimal::{Decimal, Rounding};
 pub(crate) use text::{to_json, write_json_string};
 pub(crate) use untyped::{Order, order_of};
 
@@ -172,8 +171,8 @@ impl Value {
             Self::BigInt(_) => SqlType::BigInt,
             Self::Double(_) => SqlType::Double,
             Self::Decimal(number) => SqlType::Decimal {
-                precision: number.precision().max(number.scale() + 1),
-                scale: number.scale(),
+                precision: number.precision().max(number.scale() as u32 + 1),
+                scale: number.scale() as u32,
             },
             Self::String(_) => SqlType::String,
             Self::Bytes(_) => SqlType::Bytes,

@@ -4,11 +4,11 @@ use std::fmt::{self, Write};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use milena_formats::date::iso;
 use milena_text::float::Float;
 
 use super::Value;
 use crate::SqlType;
-use crate::time::iso;
 
 fn field(ty: &SqlType, index: usize) -> (Option<&str>, &SqlType) {
     match ty {
@@ -29,7 +29,7 @@ fn write_text(out: &mut dyn Write, value: &Value, ty: &SqlType) -> fmt::Result {
         Value::String(text) => out.write_str(text),
         Value::Bytes(bytes) => out.write_str(&STANDARD.encode(bytes)),
         Value::Date(days) => out.write_str(&iso::format_date(i64::from(*days))),
-        Value::Time(millis) => out.write_str(&iso::format_time(*millis)),
+        Value::Time(millis) => out.write_str(&iso::format_short_time(i64::from(*millis))),
         Value::Timestamp(millis) => out.write_str(&iso::format_timestamp(*millis)),
         Value::Array(elements) => {
             out.write_str("[")?;

@@ -57,7 +57,7 @@ pub fn conforms(value: &Value, ty: &SqlType) -> bool {
         (Value::Struct(_), SqlType::Any) => false,
         (_, SqlType::Any) => true,
         (Value::Decimal(number), SqlType::Decimal { precision, scale }) => {
-            number.scale() == *scale && number.precision() <= *precision
+            number.scale() == i64::from(*scale) && number.precision() <= *precision
         }
         (Value::Array(elements), SqlType::Array(ty)) => elements.iter().all(|each| conforms(each, ty)),
         (Value::Map(entries), SqlType::Map(k, v)) => {

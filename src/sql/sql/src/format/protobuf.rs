@@ -240,7 +240,7 @@ fn put_message(message: &MessageDescriptor, value: &Value, ty: &SqlType, out: &m
         (Value::Decimal(it), _) => vec![
             ("value", Value::Bytes(it.to_be_bytes().into())),
             number("precision", it.precision() as i64),
-            number("scale", i64::from(it.scale())),
+            number("scale", it.scale()),
         ],
         (Value::Null, _) => Vec::new(),
         _ if is_wrapper(message) => {

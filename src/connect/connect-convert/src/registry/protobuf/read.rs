@@ -4,12 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use milena_connect_api::{Config, Data, Error, Field, Result, Schema, Type, Value};
+use milena_formats::date::Calendar;
 use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, ReflectMessage, Value as Proto};
 
 use super::interpret::{Options, interpret, plain_fields, unions};
 use super::recursion::{Outline, endless_types};
 use crate::cache::weight;
-use crate::java::{Decimal, epoch_days};
+use crate::java::Decimal;
 use crate::model::{Budget, Logical, in_field, integer_as, refuse};
 use crate::registry::Reader;
 
@@ -180,7 +181,9 @@ fn logical_value(logical: Logical, message: &DynamicMessage) -> Result<Value> {
         Logical::Date if !(1..=12).contains(&part(2)) || !(1..=31).contains(&part(3)) => {
             refuse!("the date lacks a valid month or day")
         }
-        Logical::Date => integer_as(&Type::Int32, epoch_days(part(1), part(2), part(3))),
+        Logical::Date => {
+            integer_as(&Type::Int32, Calendar::JulianGregorian.days_of(part(1), part(2), part(3)))
+        }
         Logical::Time => {
             integer_as(&Type::Int32, ((part(1) * 60 + part(2)) * 60 + part(3)) * 1000 + part(4) / 1_000_000)
         }

@@ -1,10 +1,11 @@
 //! Writes a value as a Protobuf message. Fields are matched by name, and written in the order of their numbers.
 
 use milena_connect_api::{Config, Data, Error, Result, Schema, Value};
+use milena_formats::date::Calendar;
 use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
 
 use super::{DATE, DECIMAL, TIME, TIMESTAMP, identifier, is_wrapper, union_name};
-use crate::java::{Decimal, civil};
+use crate::java::Decimal;
 use crate::model::{Logical, entry_schemas, in_field, integer, item_schema, or_default, refuse, value_name};
 use crate::registry::keys::{IGNORE_DEFAULT, SCRUB};
 use crate::registry::{Writer, varint, zigzag};
@@ -209,7 +210,9 @@ fn logical_parts(message: &str, logical: Option<Logical>, value: &Value) -> Resu
             let precision = Decimal::from_bytes(bytes, 0)?.to_string().trim_start_matches('-').len();
             return Ok(vec![value.clone(), Value::Int64(precision as i64), Value::Int32(scale)]);
         }
-        (DATE, Some(Logical::Date), Value::Int32(days)) => <[i64; 3]>::from(civil((*days).into())).to_vec(),
+        (DATE, Some(Logical::Date), Value::Int32(days)) => {
+            <[i64; 3]>::from(Calendar::JulianGregorian.date_of((*days).into())).to_vec()
+        }
         (TIME, Some(Logical::Time), Value::Int32(millis)) => {
             [millis / 3_600_000, millis / 60_000 % 60, millis / 1000 % 60, millis % 1000 * 1_000_000]
                 .map(i64::from)

@@ -1,8 +1,7 @@
 //! The types `numeric` and `money`.
 
-use bytes::Bytes;
 use milena_connect_api::{Field, Schema, Type, Value};
-use num_bigint::BigInt;
+use milena_formats::decimal::{Decimal, Rounding};
 
 use super::{Decimals, Modes};
 
@@ -47,23 +46,6 @@ impl<'a> Digits<'a> {
         };
         (is_number && text.len() <= MAX_CHARACTERS).then_some(digits)
     }
-
-    /// The number times 10^`scale` in two's complement, if that is an integer.
-    fn unscaled(&self, scale: i32) -> Option<Bytes> {
-        let places = usize::try_from(scale).unwrap_or(0);
-        let zeros = places.checked_sub(self.fraction.len())?;
-        let dropped = scale.min(0).unsigned_abs() as usize;
-        let whole = &self.whole[..self.whole.len().saturating_sub(dropped)];
-        let digits = whole.bytes().chain(self.fraction.bytes()).chain(std::iter::repeat_n(b'0', zeros));
-        if whole.len() + places > 38 {
-            let number = BigInt::parse_bytes(&digits.collect::<Vec<u8>>(), 10)?;
-            return Some(if self.is_negative { -number } else { number }.to_signed_bytes_be().into());
-        }
-        let number = digits.fold(0i128, |sum, digit| sum * 10 + i128::from(digit - b'0'));
-        let number = if self.is_negative { -number } else { number };
-        let sign_bits = number.leading_zeros().max(number.leading_ones()) as usize;
-        Some(Bytes::copy_from_slice(&number.to_be_bytes()[(sign_bits - 1) / 8..]))
-    }
 }
 
 pub fn numeric(text: &str, scale: Option<i32>, mode: Decimals) -> Option<Value> {
@@ -83,9 +65,14 @@ pub fn numeric(text: &str, scale: Option<i32>, mode: Decimals) -> Option<Value> 
             })
         }
         (Decimals::Precise, _) => {
-            let digits = Digits::parse(text)?;
-            let places = scale.unwrap_or(digits.fraction.len() as i32);
-            let bytes = Value::Bytes(digits.unscaled(places)?);
+            let own_places = Digits::parse(text)?.fraction.len() as i32;
+            let places = scale.unwrap_or(own_places);
+            if own_places > places.max(0) {
+                return None;
+            }
+
+            let number = Decimal::parse_unlimited(text)?.rescale(places, Rounding::Down);
+            let bytes = Value::Bytes(number.to_be_bytes().into());
             if scale.is_some() { bytes } else { Value::Struct(vec![Value::Int32(places), bytes]) }
         }
     })

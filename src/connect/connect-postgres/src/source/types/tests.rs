@@ -7,7 +7,6 @@ use proptest::prelude::*;
 use serde_json::{Value as Json, json};
 
 use super::{Kind, Modes, TypeInfo, Types};
-use crate::calendar;
 use crate::source::tests::settings;
 
 fn variants() -> [(&'static str, Modes); 5] {
@@ -158,12 +157,6 @@ fn any_text_gives_a_value_of_the_schema_or_none() {
 }
 
 proptest! {
-    #[test]
-    fn days_and_dates_convert_back_and_forth(days in any::<i32>()) {
-        let (year, month, day) = calendar::date(days.into());
-        prop_assert_eq!(calendar::days(year as i32, month as u8, day as u8), i64::from(days));
-    }
-
     #[test]
     fn decimals_have_the_bytes_of_a_big_integer(digits in "-?[0-9]{1,45}", fraction in "[0-9]{3}") {
         let bytes = format!("{digits}{fraction}").parse::<num_bigint::BigInt>().unwrap().to_signed_bytes_be();

@@ -1,9 +1,11 @@
 //! Dates, times and intervals, from the styles `ISO` and `postgres`.
 
 use milena_connect_api::{DATE, Schema, Type, Value};
+use milena_formats::date::Calendar;
+use milena_formats::date::iso::{format_date, push_time};
 
 use super::Unit;
-use crate::calendar::{self, DAY, FIRST_DAY, FIRST_MILLISECOND, LAST_DAY, LAST_MILLISECOND, SECOND};
+use crate::calendar::{DAY, FIRST_DAY, FIRST_MILLISECOND, LAST_DAY, LAST_MILLISECOND, SECOND};
 
 /// A twelfth of 365.25 days.
 const MONTH: i64 = 2_629_800 * SECOND;
@@ -50,9 +52,9 @@ impl Parts<'_> {
 
     /// Days since 1970.
     fn date(&mut self) -> Option<i64> {
-        let year = self.number(7)? as i32;
+        let year = self.number(7)?;
         let year = if self.0.ends_with(b" BC") { 1 - year } else { year };
-        Some(calendar::days(year, self.after(b'-')? as u8, self.after(b'-')? as u8))
+        Some(Calendar::Iso.days_of(year, self.after(b'-')?, self.after(b'-')?))
     }
 
     /// The microseconds of `H[:MM[:SS[.ffffff]]]`.
@@ -86,14 +88,12 @@ impl Parts<'_> {
 
 /// ISO 8601 in UTC, with a date, a time or both.
 fn iso(days: Option<i64>, micros: Option<i64>, places: usize) -> Value {
-    let mut text = String::with_capacity(32);
-    if let Some(date) = days.map(calendar::date) {
-        text.extend((date.0 < 0).then_some('-').or((date.0 > 9999).then_some('+')));
-        calendar::push_date(&mut text, date);
-        text.extend(micros.map(|_| 'T'));
-    }
+    let mut text = days.map_or_else(|| String::with_capacity(16), format_date);
     if let Some(micros) = micros {
-        calendar::push_time(&mut text, micros, places);
+        if days.is_some() {
+            text.push('T');
+        }
+        push_time(&mut text, micros, places);
     }
     text.push('Z');
     Value::String(text)
