@@ -1,32 +1,54 @@
-//! Finds bytes in bytes in linear time, after Knuth, Morris and Pratt. The standard library has no search that
-//! finds overlapping occurrences or works on bytes.
+//! Counts occurrences that may overlap, in linear time. `memchr` alone would compare all of `wanted` again for each
+//! of them, and one call with two long runs of a letter would take hours.
 
-/// Where `wanted` starts in `text`, from `start` on. An empty `wanted` is found once, at `start`.
-pub(super) fn occurrences(
-    text: &[u8],
-    wanted: &[u8],
-    start: usize,
-    overlaps: bool,
-) -> impl Iterator<Item = usize> {
-    let advance = move |borders: &[usize], mut matched: usize, byte: u8| {
-        while matched > 0 && wanted.get(matched) != Some(&byte) {
-            matched = borders[matched];
-        }
-        matched + usize::from(wanted.get(matched) == Some(&byte))
-    };
-    // For each length, the longest proper prefix of that prefix of `wanted` that is also its suffix.
-    let mut borders = vec![0, 0];
-    for (index, byte) in wanted.iter().enumerate().skip(1) {
-        borders.push(advance(&borders, borders[index], *byte));
+use memchr::memmem::Finder;
+
+/// Where `wanted` starts in `text` after `skipped` earlier occurrences. An empty `wanted` is found at 0.
+pub(super) fn nth_occurrence(text: &[u8], wanted: &[u8], skipped: usize) -> Option<usize> {
+    if wanted.is_empty() {
+        return Some(0);
     }
-    let mut matched = 0;
-    let found = text.iter().enumerate().skip(start).filter_map(move |(index, byte)| {
-        matched = advance(&borders, matched, *byte);
-        let is_found = matched == wanted.len() && matched > 0;
-        if is_found && !overlaps {
-            matched = 0;
+
+    let finder = Finder::new(wanted);
+    let mut start = finder.find(text)?;
+    let mut distance = usize::MAX;
+    for _ in 0..skipped {
+        // If the last two occurrences overlap by half, their distance is the shortest period of `wanted`. No
+        // occurrence can follow sooner, and one follows at that distance if the text goes on with the period.
+        let is_periodic = distance <= wanted.len() / 2;
+        let goes_on =
+            is_periodic && text[start + wanted.len()..].starts_with(&wanted[wanted.len() - distance..]);
+        if !goes_on {
+            distance = 1 + finder.find(&text[start + 1..])?;
         }
-        is_found.then(|| index + 1 - wanted.len())
-    });
-    wanted.is_empty().then_some(start).into_iter().chain(found)
+        start += distance;
+    }
+    Some(start)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// All words of `a` and `b` with these lengths.
+    fn words(lengths: std::ops::RangeInclusive<usize>) -> Vec<Vec<u8>> {
+        let word = |length, bits: usize| (0..length).map(|place| b"ab"[(bits >> place) & 1]).collect();
+        lengths.flat_map(|length| (0..1 << length).map(move |bits| word(length, bits))).collect()
+    }
+
+    #[test]
+    fn every_occurrence_is_found() {
+        for text in words(9..=9) {
+            for wanted in words(1..=4) {
+                let mut starts = (0..text.len()).filter(|start| text[*start..].starts_with(&wanted));
+                for skipped in 0..=text.len() {
+                    assert_eq!(
+                        nth_occurrence(&text, &wanted, skipped),
+                        starts.next(),
+                        "{wanted:?} in {text:?}"
+                    );
+                }
+            }
+        }
+    }
 }

@@ -2,8 +2,10 @@
 
 use std::ops::Range;
 
+use memchr::memmem;
+
 use super::bytes::hex;
-use super::search::occurrences;
+use super::search::nth_occurrence;
 use crate::bind::Call;
 use crate::eval::{Args, Kernel, Outcome, kernel};
 use crate::value::check_size;
@@ -134,9 +136,9 @@ fn instr(a: &Args<'_>) -> Outcome {
     }
     let directed = |text: &str| if start < 0 { text.chars().rev().collect() } else { text.to_owned() };
     let (text, wanted) = (directed(a.text(0)), directed(a.text(1)));
-    let found = occurrences(text.as_bytes(), wanted.as_bytes(), byte_index(&text, skipped), true)
-        .nth(if wanted.is_empty() { 0 } else { occurrence as usize - 1 });
-    let before = found.and_then(|index| text.get(..index)).map(|before| before.chars().count());
+    let start_byte = byte_index(&text, skipped);
+    let found = nth_occurrence(&text.as_bytes()[start_byte..], wanted.as_bytes(), occurrence as usize - 1);
+    let before = found.and_then(|index| text.get(..start_byte + index)).map(|before| before.chars().count());
     let position = before.map(|before| if start < 0 { all - before - length(a.get(1)) } else { before });
     Ok(position.map_or(0, |position| position as i32 + 1).into())
 }
@@ -206,7 +208,8 @@ fn split(a: &Args<'_>) -> Outcome {
             bounded_array((0..bytes.len()).map(|index| bytes.slice(index..=index).into()))
         }
         Value::Bytes(bytes) => {
-            let (ends, mut start) = (occurrences(bytes, delimiter, 0, false).chain([bytes.len()]), 0);
+            let ends = memmem::find_iter(bytes, delimiter).chain([bytes.len()]);
+            let mut start = 0;
             bounded_array(
                 ends.map(|end| bytes.slice(std::mem::replace(&mut start, end + delimiter.len())..end).into()),
             )
