@@ -20,17 +20,18 @@ mod error;
 mod eval;
 mod function;
 mod parser;
+mod quoting;
 mod time;
 mod types;
 mod value;
 
 pub use aggregate::Aggregate;
 pub use bind::{
-    BoundExpr, Column, ColumnNames, Scope, TableFunction, aggregate_calls, check_function_names, common_type,
-    constant, table_calls,
+    Column, ColumnNames, Scope, TableFunction, aggregate_calls, check_function_names, common_type, constant,
+    table_calls,
 };
 pub use error::{EvalError, Position, SqlError, closest};
-pub use eval::{Env, Stop, cast};
+pub use eval::{BoundExpr, Env, Stop, cast};
 pub use function::{FunctionInfo, FunctionKind, function, functions};
 pub use milena_formats::date::iso::parse_timestamp as time_literal;
 pub use milena_text::float::format_double;

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use crate::ast::quote_if_needed;
+use crate::quoting::quote_if_needed;
 
 /// The most digits that a DECIMAL has.
 pub const MAX_PRECISION: u32 = milena_formats::decimal::MAX_PRECISION;

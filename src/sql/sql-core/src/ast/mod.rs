@@ -6,7 +6,6 @@ mod query;
 mod statement;
 
 pub use expr::{Arithmetic, Comparison, Expr, ExprKind, TimeUnit};
-pub use print::{quote_if_needed, quote_string};
 pub use query::{Emit, Join, JoinKind, OrderItem, Query, Relation, SelectItem, Window, WindowKind, Within};
 pub use statement::{
     ColumnDefinition, ColumnRole, ConnectorKind, CreateAs, CreateSource, Properties, Property, Row, Show,
@@ -14,6 +13,7 @@ pub use statement::{
 };
 
 use crate::Position;
+pub use crate::quoting::{quote_if_needed, quote_string};
 
 /// An identifier. Equality compares only `text`; it prints with back quotes if it needs them.
 #[derive(Clone, Debug)]

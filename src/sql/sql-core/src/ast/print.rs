@@ -9,24 +9,7 @@ use super::{
     Statement, TimeUnit, Window, WindowKind,
 };
 use crate::Value;
-use crate::parser::is_reserved;
-
-/// Names that are not reserved, but have a meaning of their own in some places.
-const AMBIGUOUS: [&str; 7] = ["ALL", "ARRAY", "EXTENDED", "MAP", "STREAMS", "STRUCT", "TABLES"];
-
-/// A name as a statement must spell it: in back quotes, unless it is a plain word in upper case.
-pub fn quote_if_needed(name: &str) -> Cow<'_, str> {
-    let is_plain = name.starts_with(|first: char| first.is_ascii_uppercase() || first == '_')
-        && name.bytes().all(|byte| matches!(byte, b'A'..=b'Z' | b'0'..=b'9' | b'_'))
-        && !is_reserved(name)
-        && !AMBIGUOUS.contains(&name);
-    if is_plain { name.into() } else { format!("`{}`", name.replace('`', "``")).into() }
-}
-
-/// A text as a string literal.
-pub fn quote_string(text: &str) -> String {
-    format!("'{}'", text.replace('\'', "''"))
-}
+use crate::quoting::{quote_if_needed, quote_string};
 
 fn joined<T: Display>(items: impl Iterator<Item = T> + Clone, separator: &str) -> impl Display {
     from_fn(move |f| {

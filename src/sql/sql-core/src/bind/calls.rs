@@ -4,9 +4,10 @@ use super::signature::{Match, choose};
 use super::{Binder, Result, Typed, common_type};
 use crate::aggregate::Fold;
 use crate::ast::{Expr, ExprKind};
-use crate::eval::{Args, Invocation, Node, Outcome, kernel};
+use crate::eval::{Invocation, Node, kernel};
 use crate::function::Body;
-use crate::{EvalError, FunctionInfo, FunctionKind, Position, SqlError, SqlType, Value, function, functions};
+use crate::function::call::Call;
+use crate::{FunctionInfo, FunctionKind, Position, SqlError, SqlType, function, functions};
 
 fn calls_of(kind: FunctionKind, expr: &Expr) -> Vec<&Expr> {
     expr.find(&|part| matches!(&part.kind, ExprKind::Call { name, .. } if function(name).is_some_and(|f| f.kind == kind)))
@@ -32,62 +33,6 @@ pub fn check_function_names(expr: &Expr) -> Result<()> {
     match expr.find(&is_unknown).first() {
         Some(call) => resolve(call, FunctionKind::Aggregate).map(drop),
         None => Ok(()),
-    }
-}
-
-/// A call whose arguments fit a signature, for a function that has more to resolve.
-pub(crate) struct Call {
-    pub arguments: Vec<Typed>,
-    /// The type by the signature; the function may replace it.
-    pub result: SqlType,
-    pub at: Position,
-}
-
-impl Call {
-    pub fn ty(&self, index: usize) -> &SqlType {
-        self.arguments.get(index).map_or(&SqlType::Null, |argument| &argument.ty)
-    }
-
-    /// Removes the last argument, which must be a constant.
-    pub fn take_constant(&mut self) -> Result<Value> {
-        let last = self.arguments.pop();
-        let value = last.as_ref().and_then(Typed::constant).filter(|value| !value.is_null()).cloned();
-        value.ok_or_else(|| {
-            SqlError::new(last.map_or(self.at, |last| last.at), "This argument must be a literal.")
-        })
-    }
-}
-
-type Compile<T> = dyn Fn(&str) -> std::result::Result<T, EvalError> + Send + Sync;
-
-/// What a string argument compiles to: a pattern, a path or a zone.
-pub(crate) enum Prepared<T> {
-    Once(T),
-    /// For an argument, by its index, that is not a constant.
-    EachRow(usize, Box<Compile<T>>),
-}
-
-impl<T> Prepared<T> {
-    pub fn new(
-        arguments: &[Typed],
-        index: usize,
-        compile: impl Fn(&str) -> std::result::Result<T, EvalError> + Send + Sync + 'static,
-    ) -> Result<Self> {
-        match arguments.get(index).and_then(|argument| Some((argument.constant()?.as_str()?, argument.at))) {
-            Some((text, at)) => compile(text).map(Self::Once).map_err(|error| SqlError::new(at, error.0)),
-            None => Ok(Self::EachRow(index, Box::new(compile))),
-        }
-    }
-
-    pub fn is_compiled_for_each_row(&self) -> bool {
-        matches!(self, Self::EachRow(..))
-    }
-
-    pub fn with(&self, args: &Args<'_>, body: impl FnOnce(&T) -> Outcome) -> Outcome {
-        match self {
-            Self::Once(compiled) => body(compiled),
-            Self::EachRow(index, compile) => body(&compile(args.text(*index))?),
-        }
     }
 }
 

@@ -11,17 +11,16 @@ mod signature;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-pub(crate) use calls::{Call, Prepared};
 pub use calls::{aggregate_calls, check_function_names, table_calls};
 pub use coerce::common_type;
 use coerce::common_with_literal;
 pub use names::ColumnNames;
-pub use scope::{BoundExpr, Column, Scope, TableFunction, constant};
-pub(crate) use signature::split_signature;
+pub use scope::{Column, Scope, TableFunction, constant};
 
 use crate::ast::{Comparison, Expr, ExprKind};
 use crate::eval::cast::{can_cast, convert};
-use crate::eval::{Frame, Kernel, Node, kernel};
+use crate::eval::{BoundExpr, Frame, Kernel, Node, kernel};
+use crate::function::call::Typed;
 use crate::{Env, FunctionKind, Position, SqlError, SqlType, Value};
 
 type Result<T> = std::result::Result<T, SqlError>;
@@ -34,44 +33,6 @@ const MAX_FOLDED_BYTES: usize = 64 << 10;
 
 /// The work that one call may do ahead. Planning has no time limit, so costly calls wait for the rows.
 const MAX_FOLDING_WORK: usize = 256 << 10;
-
-/// A bound part of an expression.
-#[derive(Clone)]
-pub(crate) struct Typed {
-    node: Node,
-    ty: SqlType,
-    at: Position,
-    /// Whether it is one of the [`TIME_COLUMNS`].
-    is_millis: bool,
-}
-
-impl Typed {
-    fn new(node: Node, ty: SqlType, at: Position) -> Self {
-        Self { node, ty, at, is_millis: false }
-    }
-
-    fn literal(value: Value, at: Position) -> Self {
-        let ty = value.own_type();
-        Self::new(Node::Constant(value), ty, at)
-    }
-
-    fn constant(&self) -> Option<&Value> {
-        if let Node::Constant(value) = &self.node { Some(value) } else { None }
-    }
-
-    /// Undoes [`Typed::or_null`].
-    fn failing(self) -> Self {
-        if let Node::OrNull(inner) = self.node { Self { node: *inner, ..self } } else { self }
-    }
-
-    /// NULL where it would fail.
-    fn or_null(self) -> Self {
-        match self.node {
-            Node::Constant(_) | Node::Column(_) | Node::Local(_) | Node::OrNull(_) => self,
-            node => Self { node: Node::OrNull(node.into()), ..self },
-        }
-    }
-}
 
 struct Binder<'a> {
     scope: &'a Scope,

@@ -1,12 +1,13 @@
 //! Binds arithmetic, comparisons and the other predicates.
 
 use super::coerce::arithmetic_type;
-use super::{Binder, Prepared, Result, Typed, boolean, common_type};
+use super::{Binder, Result, Typed, boolean, common_type};
 use crate::ast::{Arithmetic, Comparison, Expr, ExprKind, TimeUnit};
 use crate::eval::cast::to_number;
 use crate::eval::compare::holds_untyped;
 use crate::eval::like::Like;
 use crate::eval::{Kernel, Node, arithmetic, kernel};
+use crate::function::call::Prepared;
 use crate::time::{DAY, Zone};
 use crate::{EvalError, MAX_PRECISION, Position, SqlError, SqlType, Value};
 

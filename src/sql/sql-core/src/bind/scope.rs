@@ -1,14 +1,12 @@
 //! The columns that an expression may name, and what binding returns.
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::fmt;
 use std::sync::Arc;
 
 use super::coerce::is_assignable;
 use super::{Binder, Typed};
 use crate::ast::{Expr, ExprKind, Name, quote_if_needed};
-use crate::eval::{Frame, Node};
+use crate::eval::BoundExpr;
 use crate::{Aggregate, Env, EvalError, FunctionKind, SqlError, SqlType, Value};
 
 /// A column of a row.
@@ -275,69 +273,6 @@ pub(super) fn unknown<'a>(what: &str, name: &Name, known: impl IntoIterator<Item
 /// As [`Scope::bind_as`]; also if the evaluation fails.
 pub fn constant(expr: &Expr, ty: &SqlType, env: &Env) -> Result<Value, SqlError> {
     Scope::default().bind_as(expr, ty)?.eval(&[], env).map_err(|error| SqlError::new(expr.at, error.0))
-}
-
-/// An expression that is ready for the rows of its [`Scope`].
-#[derive(Clone)]
-pub struct BoundExpr {
-    pub(super) node: Arc<Node>,
-    pub(super) ty: SqlType,
-    pub(super) columns: Vec<usize>,
-}
-
-impl BoundExpr {
-    /// The type of its values.
-    pub fn ty(&self) -> &SqlType {
-        &self.ty
-    }
-
-    /// The places in the row that it reads, in order.
-    pub fn columns(&self) -> &[usize] {
-        &self.columns
-    }
-
-    /// The place in the row, if it only copies a value.
-    pub fn as_column(&self) -> Option<usize> {
-        if let Node::Column(index) = *self.node { Some(index) } else { None }
-    }
-
-    /// Its value, if binding has computed it.
-    pub fn as_constant(&self) -> Option<&Value> {
-        if let Node::Constant(value) = &*self.node { Some(value) } else { None }
-    }
-
-    #[inline]
-    pub(crate) fn borrow<'a>(&'a self, row: &'a [Value], env: &Env) -> Result<Cow<'a, Value>, EvalError> {
-        env.check_stop()?;
-        self.node.eval(row, &mut Frame::new(env))
-    }
-
-    /// Its value for a row.
-    ///
-    /// # Errors
-    /// If an operator or function fails, or a limit on size is exceeded.
-    #[inline]
-    pub fn eval(&self, row: &[Value], env: &Env) -> Result<Value, EvalError> {
-        self.borrow(row, env).map(Cow::into_owned)
-    }
-
-    /// Whether it is true for a row; NULL is not.
-    ///
-    /// # Errors
-    /// As [`BoundExpr::eval`].
-    #[inline]
-    pub fn test(&self, row: &[Value], env: &Env) -> Result<bool, EvalError> {
-        Ok(self.node.truth(row, &mut Frame::new(env))? == Some(true))
-    }
-}
-
-impl fmt::Debug for BoundExpr {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("BoundExpr")
-            .field("ty", &self.ty)
-            .field("columns", &self.columns)
-            .finish_non_exhaustive()
-    }
 }
 
 /// A call that gives any number of values for a row.

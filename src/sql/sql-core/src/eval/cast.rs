@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use base64::Engine;
+use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use milena_formats::date::iso;
 use milena_text::float::parse_float;
 
 use super::Outcome;
 use crate::error::excerpt;
-use crate::function::decode_base64;
 use crate::time::DAY;
 use crate::value::to_json;
 use crate::{Decimal, EvalError, Field, Rounding, SqlType, Value, time_literal};
@@ -155,6 +156,15 @@ fn parse(text: &str, to: &SqlType, is_exact: bool) -> Option<Value> {
         SqlType::Timestamp => Value::Timestamp(time_literal(text)?),
         _ => return None,
     })
+}
+
+/// Padding and line breaks are optional.
+pub(crate) fn decode_base64(text: &str) -> Option<Vec<u8>> {
+    const CONFIG: GeneralPurposeConfig = GeneralPurposeConfig::new()
+        .with_decode_padding_mode(DecodePaddingMode::Indifferent)
+        .with_decode_allow_trailing_bits(true);
+    const LENIENT: GeneralPurpose = GeneralPurpose::new(&base64::alphabet::STANDARD, CONFIG);
+    LENIENT.decode(text.replace(['\r', '\n', ' '], "")).ok()
 }
 
 fn collection(

@@ -3,8 +3,8 @@
 use milena_text::pattern::{Pattern, quote};
 
 use super::Work;
+use super::pattern::{Search, compile_pattern};
 use crate::EvalError;
-use crate::function::{Search, compile_pattern};
 
 /// The usual shapes need no regular expression.
 pub(crate) enum Like {

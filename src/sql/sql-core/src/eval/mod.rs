@@ -1,10 +1,12 @@
 //! Evaluates bound expressions.
 
 pub(crate) mod arithmetic;
+mod bound;
 pub(crate) mod cast;
 pub(crate) mod compare;
 pub(crate) mod like;
 mod node;
+pub(crate) mod pattern;
 mod work;
 
 use std::borrow::Cow;
@@ -14,6 +16,7 @@ use std::sync::Arc;
 
 use milena_machine::{Rng, SplitMix64, mix_bits};
 
+pub use bound::BoundExpr;
 pub use cast::cast;
 pub(crate) use node::{Frame, Invocation, Node};
 pub use work::Stop;

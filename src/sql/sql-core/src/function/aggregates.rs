@@ -1,7 +1,7 @@
 //! The signatures and parameters of aggregate functions.
 
+use super::call::Call;
 use crate::aggregate::{Collect, Fold};
-use crate::bind::Call;
 use crate::value::order_of;
 use crate::{SqlError, SqlType, Value};
 

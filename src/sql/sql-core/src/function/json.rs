@@ -1,8 +1,8 @@
 //! Functions on strings that hold JSON.
 
+use super::call::{Call, Prepared};
 use super::json_tree::{Json, distinct_members};
 use super::strings::bounded_array;
-use crate::bind::{Call, Prepared};
 use crate::error::excerpt;
 use crate::eval::{Args, Kernel, Outcome, kernel};
 use crate::value::{check_size, to_json};

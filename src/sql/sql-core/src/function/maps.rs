@@ -1,6 +1,6 @@
 //! Functions on maps.
 
-use crate::bind::Call;
+use super::call::Call;
 use crate::eval::{Args, Kernel, Outcome, kernel};
 use crate::{SqlError, SqlType, Value};
 

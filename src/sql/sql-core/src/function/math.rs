@@ -1,6 +1,6 @@
 //! Functions on numbers.
 
-use crate::bind::Call;
+use super::call::Call;
 use crate::eval::arithmetic::negate;
 use crate::eval::{Args, Kernel, Outcome, kernel};
 use crate::value::{Order, order_of};

@@ -1,4 +1,4 @@
-//! The catalogue of functions. Each file has a table of one group, and the code of its functions.
+//! The catalogue of functions. Each group has a file with its table and the code of its functions.
 
 /// Lists functions as `NAME [signatures] "description" Body(code);`. See `bind::signature` for the signatures.
 macro_rules! catalogue {
@@ -12,6 +12,7 @@ macro_rules! catalogue {
 mod aggregates;
 mod arrays;
 mod bytes;
+pub(crate) mod call;
 mod json;
 mod json_tree;
 mod lambdas;
@@ -20,17 +21,17 @@ mod math;
 mod nulls;
 mod regex;
 mod search;
+pub(crate) mod signature;
 mod strings;
 mod tables;
 mod times;
 mod urls;
 
-pub(crate) use bytes::decode_base64;
-pub(crate) use regex::{Search, compile_pattern};
+use call::Call;
+use signature::split_signature;
 
 use crate::SqlError;
 use crate::aggregate::Fold;
-use crate::bind::{Call, split_signature};
 use crate::eval::{Args, Invocation, Kernel, Outcome};
 
 /// How many rows a function takes and gives.

@@ -1,10 +1,10 @@
 //! Functions with regular expressions.
 
-use milena_text::pattern::{Match, Matcher, Pattern, PatternError, TooMuchWork};
+use milena_text::pattern::{Pattern, PatternError};
 
-use crate::bind::{Call, Prepared};
-use crate::error::excerpt;
-use crate::eval::{Args, Kernel, Outcome, Work, kernel};
+use super::call::{Call, Prepared};
+use crate::eval::pattern::{Search, compile_pattern};
+use crate::eval::{Args, Kernel, Outcome, kernel};
 use crate::value::check_size;
 use crate::{EvalError, SqlError, Value};
 
@@ -18,40 +18,6 @@ catalogue! { "REGULAR EXPRESSION":
         Prepare(|call| prepare(call, 1, replace));
     REGEXP_SPLIT_TO_ARRAY ["(STRING, STRING) -> ARRAY<STRING>"] "The parts of a text between the matches of a pattern."
         Prepare(|call| prepare(call, 1, split));
-}
-
-/// Errors show the pattern as it was `written`.
-pub(crate) fn compile_pattern(source: &str, written: &str) -> Result<Pattern, EvalError> {
-    Pattern::new(source)
-        .map_err(|error| EvalError::new(format!("Invalid pattern {}: {error}.", excerpt(written))))
-}
-
-/// A search whose steps count as work of the expression.
-pub(crate) struct Search<'a> {
-    matcher: Matcher<'a>,
-    work: &'a Work<'a>,
-}
-
-impl<'a> Search<'a> {
-    pub fn new(pattern: &'a Pattern, text: &'a str, work: &'a Work<'a>) -> Self {
-        Search { matcher: pattern.matcher(text).limited_to(work.left()), work }
-    }
-
-    pub fn matches(&mut self) -> Result<bool, EvalError> {
-        self.run(Matcher::matches)
-    }
-
-    fn find(&mut self, wants_groups: bool) -> Result<Option<Match<'a>>, EvalError> {
-        self.run(if wants_groups { Matcher::find_with_groups } else { Matcher::find })
-    }
-
-    fn run<T>(&mut self, step: fn(&mut Matcher<'a>) -> Result<T, TooMuchWork>) -> Result<T, EvalError> {
-        let before = self.matcher.steps();
-        match step(&mut self.matcher) {
-            Ok(found) => self.work.spend(self.matcher.steps() - before).map(|()| found),
-            Err(error) => Err(self.work.give_up(format!("The expression is given up: {error}."))),
-        }
-    }
 }
 
 fn prepare(call: &Call, index: usize, body: fn(&Pattern, &Args<'_>) -> Outcome) -> Result<Kernel, SqlError> {

@@ -5,8 +5,8 @@ use std::ops::Range;
 use memchr::memmem;
 
 use super::bytes::hex;
+use super::call::Call;
 use super::search::nth_occurrence;
-use crate::bind::Call;
 use crate::eval::{Args, Kernel, Outcome, kernel};
 use crate::value::check_size;
 use crate::{EvalError, SqlType, Value};

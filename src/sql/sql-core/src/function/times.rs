@@ -1,6 +1,6 @@
 //! Functions on dates and times. Where ksqlDB uses the zone of its machine, these use UTC.
 
-use crate::bind::{Call, Prepared};
+use super::call::{Call, Prepared};
 use crate::eval::{Args, Kernel, Outcome, kernel};
 use crate::time::{DAY, Unit, Zone};
 use crate::{EvalError, SqlError, TimePattern, Value};

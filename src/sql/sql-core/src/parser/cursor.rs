@@ -5,21 +5,10 @@ use std::collections::BTreeMap;
 use super::lexer::{Kind, Token};
 use super::{MAX_DEPTH, MAX_TOKENS};
 use crate::ast::{Name, TimeUnit};
+use crate::quoting::is_reserved;
 use crate::{Decimal, MAX_PRECISION, Position, SqlError, SqlType, Value, closest};
 
 pub(super) type Result<T> = std::result::Result<T, SqlError>;
-
-/// Words that are names only in quotes. ksqlDB reserves these and more.
-const RESERVED: [&str; 35] = [
-    "AND", "AS", "BETWEEN", "BY", "CASE", "CAST", "DISTINCT", "ELSE", "END", "FALSE", "FROM", "FULL",
-    "GROUP", "HAVING", "IN", "INNER", "IS", "JOIN", "LEFT", "LIKE", "LIMIT", "NOT", "NULL", "ON", "OR",
-    "OUTER", "RIGHT", "SELECT", "THEN", "TRUE", "WHEN", "WHERE", "WINDOW", "WITH", "WITHIN",
-];
-
-/// Whether a word in upper case is a name only in quotes.
-pub(crate) fn is_reserved(word: &str) -> bool {
-    RESERVED.binary_search(&word).is_ok()
-}
 
 pub(super) struct Parser<'a> {
     /// The text in which the spans of the tokens lie.

@@ -11,7 +11,6 @@ mod variables;
 use std::collections::BTreeMap;
 
 use cursor::Parser;
-pub(crate) use cursor::is_reserved;
 use lexer::{Lexer, Token};
 pub(crate) use types::simple_type;
 use variables::Variables;

@@ -1,0 +1,98 @@
+//! What a function gets when its call is bound: the arguments with their types.
+
+use crate::eval::{Args, Node, Outcome};
+use crate::{EvalError, Position, SqlError, SqlType, Value};
+
+/// A call whose arguments fit a signature, for a function that has more to resolve.
+pub(crate) struct Call {
+    pub arguments: Vec<Typed>,
+    /// The type by the signature; the function may replace it.
+    pub result: SqlType,
+    pub at: Position,
+}
+
+impl Call {
+    pub fn ty(&self, index: usize) -> &SqlType {
+        self.arguments.get(index).map_or(&SqlType::Null, |argument| &argument.ty)
+    }
+
+    /// Removes the last argument, which must be a constant.
+    pub fn take_constant(&mut self) -> Result<Value, SqlError> {
+        let last = self.arguments.pop();
+        let value = last.as_ref().and_then(Typed::constant).filter(|value| !value.is_null()).cloned();
+        value.ok_or_else(|| {
+            SqlError::new(last.map_or(self.at, |last| last.at), "This argument must be a literal.")
+        })
+    }
+}
+
+type Compile<T> = dyn Fn(&str) -> Result<T, EvalError> + Send + Sync;
+
+/// What a string argument compiles to: a pattern, a path or a zone.
+pub(crate) enum Prepared<T> {
+    Once(T),
+    /// For an argument, by its index, that is not a constant.
+    EachRow(usize, Box<Compile<T>>),
+}
+
+impl<T> Prepared<T> {
+    pub fn new(
+        arguments: &[Typed],
+        index: usize,
+        compile: impl Fn(&str) -> Result<T, EvalError> + Send + Sync + 'static,
+    ) -> Result<Self, SqlError> {
+        match arguments.get(index).and_then(|argument| Some((argument.constant()?.as_str()?, argument.at))) {
+            Some((text, at)) => compile(text).map(Self::Once).map_err(|error| SqlError::new(at, error.0)),
+            None => Ok(Self::EachRow(index, Box::new(compile))),
+        }
+    }
+
+    pub fn is_compiled_for_each_row(&self) -> bool {
+        matches!(self, Self::EachRow(..))
+    }
+
+    pub fn with(&self, args: &Args<'_>, body: impl FnOnce(&T) -> Outcome) -> Outcome {
+        match self {
+            Self::Once(compiled) => body(compiled),
+            Self::EachRow(index, compile) => body(&compile(args.text(*index))?),
+        }
+    }
+}
+
+/// A bound part of an expression.
+#[derive(Clone)]
+pub(crate) struct Typed {
+    pub node: Node,
+    pub ty: SqlType,
+    pub at: Position,
+    /// Whether it is one of the BIGINT columns that hold a time, such as `ROWTIME`.
+    pub is_millis: bool,
+}
+
+impl Typed {
+    pub fn new(node: Node, ty: SqlType, at: Position) -> Self {
+        Self { node, ty, at, is_millis: false }
+    }
+
+    pub fn literal(value: Value, at: Position) -> Self {
+        let ty = value.own_type();
+        Self::new(Node::Constant(value), ty, at)
+    }
+
+    pub fn constant(&self) -> Option<&Value> {
+        if let Node::Constant(value) = &self.node { Some(value) } else { None }
+    }
+
+    /// Undoes [`Typed::or_null`].
+    pub fn failing(self) -> Self {
+        if let Node::OrNull(inner) = self.node { Self { node: *inner, ..self } } else { self }
+    }
+
+    /// NULL where it would fail.
+    pub fn or_null(self) -> Self {
+        match self.node {
+            Node::Constant(_) | Node::Column(_) | Node::Local(_) | Node::OrNull(_) => self,
+            node => Self { node: Node::OrNull(node.into()), ..self },
+        }
+    }
+}
