@@ -1,10 +1,14 @@
-//! JSON that keeps the order of keys and the digits of numbers. Both are part of a stored schema, and
-//! `serde_json::Value` keeps neither.
+//! A schema or record in JSON, with the order of its keys and the digits of its numbers. Unlike the tree that it is
+//! made from, it owns its text, and finds a key of a large object quickly.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Write};
 
-use crate::error::{Error, Result, deeper, refuse};
+pub(crate) use milena_formats::json::Quoted;
+use milena_formats::json::{self, Problem, Syntax};
+
+use crate::MAX_DEPTH;
+use crate::error::{Error, Result, too_deep};
 
 #[derive(Clone, Debug)]
 pub(crate) enum Json {
@@ -65,14 +69,33 @@ impl From<&str> for Json {
     }
 }
 
+impl From<json::Json<'_>> for Json {
+    fn from(tree: json::Json<'_>) -> Json {
+        match tree {
+            json::Json::Null => Json::Null,
+            json::Json::Boolean(flag) => Json::Bool(flag),
+            json::Json::Number(digits) => Json::Number(digits.into_owned()),
+            json::Json::String(text) => Json::String(text.into_owned()),
+            json::Json::Array(items) => Json::Array(items.into_iter().map(Json::from).collect()),
+            json::Json::Object(members) => {
+                let mut object = Object::default();
+                for (key, value) in members {
+                    object.set(&key, value);
+                }
+                Json::Object(object)
+            }
+        }
+    }
+}
+
 impl Json {
     pub fn parse(text: &str) -> Result<Json> {
-        Reader { rest: text, comments: false }.document()
+        parse(text, Syntax::Standard)
     }
 
     /// Also skips `//` and `/* */` comments, as Avro does.
     pub fn parse_with_comments(text: &str) -> Result<Json> {
-        Reader { rest: text, comments: true }.document()
+        parse(text, Syntax::Comments)
     }
 
     pub fn as_str(&self) -> Option<&str> {
@@ -185,122 +208,29 @@ impl fmt::Display for Json {
     }
 }
 
-/// A JSON string, with the escapes that Java's Jackson writes.
-pub(crate) struct Quoted<'a>(pub &'a str);
-
-impl fmt::Display for Quoted<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_char('"')?;
-        for character in self.0.chars() {
-            match character {
-                '"' | '\\' | '\n' | '\r' | '\t' => write!(f, "{}", character.escape_default()),
-                '\u{8}' => f.write_str("\\b"),
-                '\u{c}' => f.write_str("\\f"),
-                ..' ' => write!(f, "\\u{:04X}", u32::from(character)),
-                _ => f.write_char(character),
-            }?;
-        }
-        f.write_char('"')
-    }
+fn parse(text: &str, syntax: Syntax) -> Result<Json> {
+    json::Json::parse(text, syntax, MAX_DEPTH).map(Json::from).map_err(|error| explain(error, text))
 }
 
-struct Reader<'a> {
-    rest: &'a str,
-    comments: bool,
-}
-
-impl Reader<'_> {
-    fn document(mut self) -> Result<Json> {
-        let text = self.rest;
-        let read = self.value(0).and_then(|json| {
-            self.skip_space();
-            if self.rest.is_empty() { Ok(json) } else { Err(self.expected("the end")) }
-        });
-        read.map_err(|error| {
-            let lines = text[..text.len() - self.rest.len()].split('\n');
-            let column = lines.clone().next_back().unwrap_or_default().chars().count() + 1;
-            Error::new(format!("invalid JSON at line {}, column {column}: {error}", lines.count()))
-        })
-    }
-
-    fn expected(&self, what: &str) -> Error {
-        match self.rest.chars().next() {
-            Some(found) => Error::new(format!("expected {what}, but found {found:?}")),
-            None => Error::new(format!("expected {what}, but the text ends")),
+/// People write schemas, so the error names a line and a column.
+fn explain(error: json::Error, text: &str) -> Error {
+    let mut at = error.at;
+    let expected = |what: &str| match text[error.at..].chars().next() {
+        Some(found) => format!("expected {what}, but found {found:?}"),
+        None => format!("expected {what}, but the text ends"),
+    };
+    let reason = match error.problem {
+        Problem::UnclosedString { start } | Problem::InvalidEscape { start } => {
+            at = start;
+            "this string is not closed, or contains a control character or an invalid escape".to_owned()
         }
-    }
+        Problem::TooDeep => too_deep().to_string(),
+        Problem::NoString => expected("a key in double quotes"),
+        other => expected(other.expected()),
+    };
 
-    fn skip_space(&mut self) {
-        loop {
-            self.rest = self.rest.trim_start_matches([' ', '\t', '\r', '\n']);
-            let end = match self.rest.get(..2) {
-                Some("//") if self.comments => "\n",
-                Some("/*") if self.comments => "*/",
-                _ => return,
-            };
-            self.rest = self.rest[2..].split_once(end).map_or("", |(_, rest)| rest);
-        }
-    }
-
-    fn eat(&mut self, token: &str) -> bool {
-        self.skip_space();
-        self.rest.strip_prefix(token).map(|rest| self.rest = rest).is_some()
-    }
-
-    fn value(&mut self, depth: usize) -> Result<Json> {
-        if self.eat("[") {
-            let (mut items, depth) = (Vec::new(), deeper(depth)?);
-            while self.continues("]", items.is_empty())? {
-                items.push(self.value(depth)?);
-            }
-            return Ok(Json::Array(items));
-        }
-        if self.eat("{") {
-            let (mut object, depth) = (Object::default(), deeper(depth)?);
-            while self.continues("}", object.0.is_empty())? {
-                let key = self.string()?;
-                if !self.eat(":") {
-                    return Err(self.expected("`:`"));
-                }
-                object.set(&key, self.value(depth)?);
-            }
-            return Ok(Json::Object(object));
-        }
-        if self.rest.starts_with('"') {
-            return self.string().map(Json::String);
-        }
-        let after = self.rest.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || "+-.".contains(c));
-        let json = match &self.rest[..self.rest.len() - after.len()] {
-            "null" => Json::Null,
-            "true" => Json::Bool(true),
-            "false" => Json::Bool(false),
-            digits if serde_json::from_str::<serde::de::IgnoredAny>(digits).is_ok() => {
-                Json::Number(digits.into())
-            }
-            _ => return Err(self.expected("a value")),
-        };
-        self.rest = after;
-        Ok(json)
-    }
-
-    /// Whether another item follows before `close`.
-    fn continues(&mut self, close: &str, first: bool) -> Result<bool> {
-        if self.eat(close) {
-            return Ok(false);
-        }
-        if first || self.eat(",") { Ok(true) } else { Err(self.expected(&format!("`,` or `{close}`"))) }
-    }
-
-    fn string(&mut self) -> Result<String> {
-        self.skip_space();
-        if !self.rest.starts_with('"') {
-            return Err(self.expected("a key in double quotes"));
-        }
-        let mut strings = serde_json::Deserializer::from_str(self.rest).into_iter::<String>();
-        let Some(Ok(text)) = strings.next() else {
-            refuse!("this string is not closed, or contains a control character or an invalid escape");
-        };
-        self.rest = &self.rest[strings.byte_offset()..];
-        Ok(text)
-    }
+    let before = &text[..at];
+    let line = 1 + before.matches('\n').count();
+    let column = 1 + before.chars().rev().take_while(|character| *character != '\n').count();
+    Error::new(format!("invalid JSON at line {line}, column {column}: {reason}"))
 }

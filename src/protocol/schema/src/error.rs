@@ -62,10 +62,11 @@ pub(crate) fn excerpt(text: impl ToString) -> String {
 
 /// The next level of a recursion, unless that is too deep.
 pub(crate) fn deeper(depth: usize) -> Result<usize> {
-    if depth >= MAX_DEPTH {
-        refuse!("the nesting is deeper than the limit of {MAX_DEPTH} levels");
-    }
-    Ok(depth + 1)
+    if depth < MAX_DEPTH { Ok(depth + 1) } else { Err(too_deep()) }
+}
+
+pub(crate) fn too_deep() -> Error {
+    Error::new(format!("the nesting is deeper than the limit of {MAX_DEPTH} levels"))
 }
 
 /// Inner names repeat outer ones, so a long name would multiply the memory that a schema needs.

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use milena_connect_api::{Data, Result, Schema, Type, Value};
 
 use crate::java::{DatePattern, Decimal, ISO_DATE, ISO_TIME, ISO_TIMESTAMP, iso_text, to_java_string};
-use crate::json::Json;
+use crate::json::{self, Json};
 use crate::model::{
     DAY_MS, Logical, entry_schemas, integer, integer_as, item_schema, or_default, primitive_type, required,
 };
@@ -58,7 +58,7 @@ pub fn decode(bytes: Option<Bytes>) -> Data {
     let guessed = match text.trim() {
         "null" => Some(Data::default()),
         word @ ("true" | "false") => Some(typed(Value::Boolean(word == "true"))),
-        nested if nested.starts_with(['[', '{']) => Json::parse(nested).ok().and_then(|json| of_json(&json)),
+        nested if nested.starts_with(['[', '{']) => json::parse(nested).ok().and_then(|json| of_json(&json)),
         word => moment(word).or_else(|| number(word)),
     };
     guessed.unwrap_or_else(|| typed(Value::String(text.to_owned())))

@@ -9,7 +9,7 @@ use milena_connect_api::{Config, Data, Field, Key, KeyType, Result, Schema, Type
 
 use crate::cache::{CACHE_BYTES_MAX, SchemaCache, weight};
 use crate::catalogue::Invalid;
-use crate::json::{Json, Parser, Plan, Reader, Style, write_schemaless};
+use crate::json::{self, Json, Plan, Reader, Style, write_schemaless};
 use crate::model::{refuse, structure, type_name};
 
 pub const KEYS: &[Key] = &[
@@ -68,7 +68,7 @@ impl JsonConverter {
     pub fn new(config: &Config) -> std::result::Result<JsonConverter, Invalid> {
         let style = style(config);
         let content = config.get("schema.content").filter(|text| !text.is_empty()).unwrap_or("null");
-        let fixed_schema = Json::parse(content).and_then(|json| optional_schema(&json, style));
+        let fixed_schema = json::parse(content).and_then(|json| optional_schema(&json, style));
         Ok(JsonConverter {
             has_envelope: config.flag("schemas.enable"),
             style,
@@ -119,15 +119,15 @@ impl JsonConverter {
         };
         if !self.has_envelope {
             let is_empty = bytes.trim_ascii().is_empty();
-            return if is_empty { Ok(Data::default()) } else { read(None, &Json::parse(utf8(&bytes)?)?) };
+            return if is_empty { Ok(Data::default()) } else { read(None, &json::parse(utf8(&bytes)?)?) };
         }
         if self.fixed_schema.is_some() {
-            return read(self.fixed_schema.clone(), &Json::parse(utf8(&bytes)?)?);
+            return read(self.fixed_schema.clone(), &json::parse(utf8(&bytes)?)?);
         }
         if let Some((schema, payload)) = self.known_envelope(&bytes) {
             return read(schema, &payload);
         }
-        let envelope = Json::parse(utf8(&bytes)?)?;
+        let envelope = json::parse(utf8(&bytes)?)?;
         let (2, Some(schema), Some(payload)) =
             (envelope.members().len(), envelope.get("schema"), envelope.get("payload"))
         else {
@@ -147,9 +147,8 @@ impl JsonConverter {
         let (text, schema) =
             self.schemas.range::<[u8], _>((Bound::Unbounded, Bound::Included(rest))).next_back()?;
         let rest = rest.strip_prefix(&text[..])?.strip_prefix(BEFORE_PAYLOAD.as_bytes())?;
-        let mut parser = Parser::new(str::from_utf8(rest).ok()?);
-        let payload = parser.value(1).ok()?;
-        (parser.rest() == "}").then(|| (schema.clone(), payload))
+        let payload = json::parse_last_member(str::from_utf8(rest).ok()?)?;
+        Some((schema.clone(), payload))
     }
 
     fn schema(&mut self, json: &Json) -> Result<Option<Arc<Schema>>> {

@@ -1,6 +1,5 @@
-//! JSON: a document that keeps the order of keys and the digits of numbers, and Connect's values in it.
+//! Connect's values in JSON.
 
-mod document;
 mod parse;
 mod read;
 mod tokens;
@@ -8,9 +7,9 @@ mod write;
 
 use std::sync::Arc;
 
-pub use document::Json;
 use milena_connect_api::{Result, Schema, Value};
-pub use parse::Parser;
+pub use milena_formats::json::Json;
+pub use parse::{parse, parse_last_member};
 pub use read::{Reader, primitive as read_primitive};
 pub use write::{Plan, Style, schemaless as write_schemaless, schemaless_document};
 
@@ -41,6 +40,6 @@ impl PlainJson {
     /// A value without a schema: objects become maps, and numbers `Int64` or `Float64`.
     /// Fails with `Error::Data` if `text` is not one JSON value, or has an integer that needs more than 64 bits.
     pub fn read(text: &str) -> Result<Value> {
-        read::schemaless(&Json::parse(text)?)
+        read::schemaless(&parse(text)?)
     }
 }

@@ -4,48 +4,12 @@ use std::fmt::{Debug, LowerExp};
 use std::io::Write;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
+use milena_formats::json::{Escapes, write_string};
 
 use crate::java::Float;
 
-/// Characters outside the basic plane are escaped too; their first byte is 0xF0 or more.
-fn needs_escape(byte: u8) -> bool {
-    !(0x20..0xf0).contains(&byte) | (byte == b'"') | (byte == b'\\')
-}
-
 pub fn string(text: &str, out: &mut Vec<u8>) {
-    out.reserve(text.len() + 2);
-    out.push(b'"');
-    // without an early exit the compiler checks many bytes at once
-    if text.bytes().fold(false, |found, byte| found | needs_escape(byte)) {
-        escaped(text, out);
-    } else {
-        out.extend_from_slice(text.as_bytes());
-    }
-    out.push(b'"');
-}
-
-fn escaped(mut text: &str, out: &mut Vec<u8>) {
-    loop {
-        let (plain, rest) = text.split_at(text.bytes().position(needs_escape).unwrap_or(text.len()));
-        out.extend_from_slice(plain.as_bytes());
-        let mut rest = rest.chars();
-        match rest.next() {
-            None => return,
-            Some('"') => out.extend_from_slice(b"\\\""),
-            Some('\\') => out.extend_from_slice(b"\\\\"),
-            Some('\n') => out.extend_from_slice(b"\\n"),
-            Some('\r') => out.extend_from_slice(b"\\r"),
-            Some('\t') => out.extend_from_slice(b"\\t"),
-            Some('\u{8}') => out.extend_from_slice(b"\\b"),
-            Some('\u{c}') => out.extend_from_slice(b"\\f"),
-            Some(other) => {
-                for unit in other.encode_utf16(&mut [0; 2]) {
-                    let _ = write!(out, "\\u{unit:04X}");
-                }
-            }
-        }
-        text = rest.as_str();
-    }
+    write_string(text, Escapes::Surrogates, out);
 }
 
 pub fn integer(number: i64, out: &mut Vec<u8>) {

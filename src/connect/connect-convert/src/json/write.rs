@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use milena_connect_api::{Result, Schema, Type, Value};
 
+use super::parse::parse;
 use super::tokens::{self, sequence};
 use super::{Json, ONE_OF};
 use crate::java::Decimal;
@@ -182,5 +183,5 @@ pub fn schemaless_document(value: &Value) -> Result<Json<'static>> {
 fn document(write: impl FnOnce(&mut Vec<u8>) -> Result<()>) -> Result<Json<'static>> {
     let mut out = Vec::new();
     write(&mut out)?;
-    Ok(Json::parse(&String::from_utf8_lossy(&out))?.into_owned())
+    Ok(parse(&String::from_utf8_lossy(&out))?.into_owned())
 }

@@ -1,17 +1,18 @@
 //! Functions on strings that hold JSON.
 
+use milena_formats::json::{Json, Syntax};
+
 use super::call::{Call, Prepared};
-use super::json_tree::{Json, distinct_members};
 use super::strings::bounded_array;
 use crate::error::excerpt;
 use crate::eval::{Args, Kernel, Outcome, kernel};
 use crate::value::{check_size, to_json};
-use crate::{Decimal, EvalError, SqlError, Value};
+use crate::{Decimal, EvalError, MAX_DEPTH, SqlError, Value};
 
 catalogue! { "JSON":
     EXTRACTJSONFIELD ["(STRING, STRING) -> STRING"] "The value at a path such as $.items[0].name." Prepare(extract);
     IS_JSON_STRING ["(STRING) -> BOOLEAN"] "Whether the text is JSON."
-        Nullable(|a| Ok(Json::parse(a.text(0)).is_ok().into()));
+        Nullable(|a| Ok(parse(a.text(0)).is_ok().into()));
     JSON_ARRAY_CONTAINS ["(STRING, ANY) -> BOOLEAN"] "Whether a JSON array has the value." Nullable(contains);
     JSON_ARRAY_LENGTH ["(STRING) -> INT"] "The number of elements of a JSON array."
         Strict(|a| elements(a, |all| Ok(Value::Int(all.len() as i32))));
@@ -22,6 +23,28 @@ catalogue! { "JSON":
     JSON_KEYS ["(STRING) -> ARRAY<STRING>"] "The names in a JSON object." Strict(keys);
     JSON_RECORDS ["(STRING) -> MAP<STRING, STRING>"] "The members of a JSON object." Strict(records);
     TO_JSON_STRING ["(ANY) -> STRING"] "The value as JSON." PrepareNullable(to_json_string);
+}
+
+/// Reads the first value of the text; like ksqlDB, it ignores what follows.
+fn parse(text: &str) -> Result<Json<'_>, EvalError> {
+    check_size(text.len())?;
+    match Json::parse_first(text, Syntax::Standard, MAX_DEPTH) {
+        Ok((json, _)) => Ok(json),
+        Err(_) => Err(EvalError::new("The text is not valid JSON.")),
+    }
+}
+
+/// A member by its name, or an element by its index from 0.
+fn child<'j, 'a>(json: &'j Json<'a>, step: &str) -> Option<&'j Json<'a>> {
+    match json {
+        Json::Array(elements) => elements.get(step.parse::<usize>().ok()?),
+        _ => json.get(step),
+    }
+}
+
+/// A string without its quotes, and anything else as JSON.
+fn unquoted(json: &Json<'_>) -> String {
+    json.as_str().map_or_else(|| json.to_string(), str::to_owned)
 }
 
 /// The step at the front of a path, and the rest: `.name`, `[0]` or `["any name"]`.
@@ -62,29 +85,28 @@ fn parse_path(path: &str) -> Result<Vec<String>, EvalError> {
 fn extract(call: &mut Call) -> Result<Kernel, SqlError> {
     let path = Prepared::new(&call.arguments, 1, parse_path)?;
     Ok(kernel(move |a| {
-        let root = Json::parse(a.text(0))?;
+        let root = parse(a.text(0))?;
         path.with(a, |steps| {
-            Ok(steps.iter().try_fold(&root, |json, step| json.child(step)).map(Json::to_text).into())
+            Ok(steps.iter().try_fold(&root, |json, step| child(json, step)).map(unquoted).into())
         })
     }))
 }
 
 fn elements(a: &Args<'_>, body: fn(&[Json<'_>]) -> Outcome) -> Outcome {
-    if let Json::Array(elements) = Json::parse(a.text(0))? { body(&elements) } else { Ok(Value::Null) }
+    if let Json::Array(elements) = parse(a.text(0))? { body(&elements) } else { Ok(Value::Null) }
 }
 
 fn contains(a: &Args<'_>) -> Outcome {
-    let Ok(Json::Array(elements)) = Json::parse(a.text(0)) else { return Ok(false.into()) };
+    let Ok(Json::Array(elements)) = parse(a.text(0)) else { return Ok(false.into()) };
     let is_equal = |element: &Json<'_>| match (element, a.get(1)) {
         (Json::String(text), Value::String(wanted)) => **text == **wanted,
-        (Json::Plain(text), Value::Double(wanted)) => {
-            text.contains(['.', 'e', 'E']) && text.parse() == Ok(*wanted)
+        (Json::Number(digits), Value::Double(wanted)) => {
+            digits.contains(['.', 'e', 'E']) && digits.parse() == Ok(*wanted)
         }
-        (Json::Plain(text), Value::Decimal(wanted)) => Decimal::parse(text).as_ref() == Some(wanted),
-        (
-            Json::Plain(text),
-            wanted @ (Value::Null | Value::Boolean(_) | Value::Int(_) | Value::BigInt(_)),
-        ) => *text == wanted.to_string(),
+        (Json::Number(digits), Value::Decimal(wanted)) => Decimal::parse(digits).as_ref() == Some(wanted),
+        (Json::Number(digits), wanted @ (Value::Int(_) | Value::BigInt(_))) => *digits == wanted.to_string(),
+        (Json::Boolean(flag), Value::Boolean(wanted)) => flag == wanted,
+        (Json::Null, Value::Null) => true,
         _ => false,
     };
     Ok(elements.iter().any(is_equal).into())
@@ -92,7 +114,7 @@ fn contains(a: &Args<'_>) -> Outcome {
 
 fn concat(a: &Args<'_>) -> Outcome {
     check_size((0..a.len()).map(|index| a.text(index).len()).sum())?;
-    let all = (0..a.len()).map(|index| Json::parse(a.text(index))).collect::<Result<Vec<_>, _>>()?;
+    let all = (0..a.len()).map(|index| parse(a.text(index))).collect::<Result<Vec<_>, _>>()?;
     let are_objects = all.iter().all(|json| matches!(json, Json::Object(_)));
     let (is_single, mut members, mut elements) = (all.len() == 1, Vec::new(), Vec::new());
     for json in all {
@@ -103,17 +125,17 @@ fn concat(a: &Args<'_>) -> Outcome {
             other => elements.push(other),
         }
     }
-    Ok(if are_objects { Json::Object(members) } else { Json::Array(elements) }.to_string().into())
+    Ok(if are_objects { Json::object(members) } else { Json::Array(elements) }.to_string().into())
 }
 
 fn keys(a: &Args<'_>) -> Outcome {
-    let Json::Object(members) = Json::parse(a.text(0))? else { return Ok(Value::Null) };
-    bounded_array(distinct_members(&members).map(|(name, _)| name.into()))
+    let Json::Object(members) = parse(a.text(0))? else { return Ok(Value::Null) };
+    bounded_array(members.iter().map(|(name, _)| Value::string(&**name)))
 }
 
 fn records(a: &Args<'_>) -> Outcome {
-    let Json::Object(members) = Json::parse(a.text(0))? else { return Ok(Value::Null) };
-    Ok(Value::map(distinct_members(&members).map(|(name, value)| (name.into(), value.to_text().into()))))
+    let Json::Object(members) = parse(a.text(0))? else { return Ok(Value::Null) };
+    Ok(Value::map(members.iter().map(|(name, value)| (Value::string(&**name), unquoted(value).into()))))
 }
 
 fn to_json_string(call: &mut Call) -> Result<Kernel, SqlError> {

@@ -14,7 +14,6 @@ mod arrays;
 mod bytes;
 pub(crate) mod call;
 mod json;
-mod json_tree;
 mod lambdas;
 mod maps;
 mod math;

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 pub use milena_formats::decimal::{Decimal, Rounding};
-pub(crate) use text::{to_json, write_json_string};
+pub(crate) use text::to_json;
 pub(crate) use untyped::{Order, order_of};
 
 use crate::{EvalError, SqlType};

@@ -5,6 +5,7 @@ use std::fmt::{self, Write};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use milena_formats::date::iso;
+use milena_formats::json::{Escapes, push_string};
 use milena_text::float::Float;
 
 use super::Value;
@@ -65,29 +66,11 @@ fn write_text(out: &mut dyn Write, value: &Value, ty: &SqlType) -> fmt::Result {
     }
 }
 
-/// Appends `text` as a JSON string.
-pub(crate) fn write_json_string(out: &mut String, text: &str) {
-    out.push('"');
-    for character in text.chars() {
-        match character {
-            '"' | '\\' => out.extend(['\\', character]),
-            '\n' => out.push_str("\\n"),
-            '\r' => out.push_str("\\r"),
-            '\t' => out.push_str("\\t"),
-            '\u{8}' => out.push_str("\\b"),
-            '\u{c}' => out.push_str("\\f"),
-            ..' ' => out.push_str(&format!("\\u{:04X}", u32::from(character))),
-            _ => out.push(character),
-        }
-    }
-    out.push('"');
-}
-
 fn write_json(out: &mut String, value: &Value, ty: &SqlType) {
     let member = |out: &mut String, index: usize, name: Option<&str>, value, ty| {
         out.push_str(if index == 0 { "" } else { "," });
         if let Some(name) = name {
-            write_json_string(out, name);
+            push_string(name, Escapes::Required, out);
             out.push(':');
         }
         write_json(out, value, ty);
@@ -116,9 +99,11 @@ fn write_json(out: &mut String, value: &Value, ty: &SqlType) {
             }
             out.push('}');
         }
-        Value::Double(number) if !number.is_finite() => write_json_string(out, &value.to_string()),
+        Value::Double(number) if !number.is_finite() => {
+            push_string(&value.to_string(), Escapes::Required, out)
+        }
         Value::String(_) | Value::Bytes(_) | Value::Date(_) | Value::Time(_) | Value::Timestamp(_) => {
-            write_json_string(out, &value.to_string());
+            push_string(&value.to_string(), Escapes::Required, out);
         }
         _ => out.push_str(&value.to_string()),
     }

@@ -1,8 +1,7 @@
 //! Reads JSON as values of known types. Fields that nothing asks for are checked and skipped, without being copied.
 
-use std::borrow::Cow;
-
 use base64::prelude::{BASE64_STANDARD, Engine};
+use milena_formats::json::{self, Problem, Reader, Syntax};
 use milena_sql_core::{Decimal, SqlType, Value, cast};
 
 const DEPTH_MAX: usize = 100;
@@ -19,170 +18,53 @@ pub type Parsed<T> = Result<T, Box<str>>;
 
 /// A position in one JSON text.
 pub struct Parser<'a> {
-    bytes: &'a [u8],
-    at: usize,
-    depth: usize,
+    reader: Reader<'a>,
     /// Avro's bytes are shown as one character each; all others in base64.
     is_avro: bool,
 }
 
 impl<'a> Parser<'a> {
     pub fn new(bytes: &'a [u8], is_avro: bool) -> Parser<'a> {
-        Parser { bytes, at: 0, depth: 0, is_avro }
-    }
-
-    #[cold]
-    fn expected<T>(&self, what: &str) -> Parsed<T> {
-        Err(format!("expected {what} at byte {} of the JSON text", self.at).into())
+        Parser { reader: Reader::new(bytes, Syntax::Unchecked, DEPTH_MAX), is_avro }
     }
 
     /// The next byte that is not white space; 0 at the end.
     #[inline]
     pub fn peek(&mut self) -> u8 {
-        loop {
-            match self.bytes.get(self.at) {
-                Some(b' ' | b'\n' | b'\t' | b'\r') => self.at += 1,
-                Some(byte) => return *byte,
-                None => return 0,
-            }
-        }
-    }
-
-    #[inline]
-    fn take(&mut self, byte: u8) -> bool {
-        let is_next = self.peek() == byte;
-        self.at += usize::from(is_next);
-        is_next
+        self.reader.peek()
     }
 
     pub fn end(&mut self) -> Parsed<()> {
-        self.peek();
-        if self.at == self.bytes.len() { Ok(()) } else { self.expected("the end") }
+        self.reader.end().map_err(explain)
     }
 
-    /// Advances to the next quote or backslash, eight bytes at a time.
-    #[inline]
-    fn skip_plain(&mut self) {
-        const ONES: u64 = u64::MAX / 255;
-        while let Some(chunk) = self.bytes.get(self.at..).and_then(<[u8]>::first_chunk) {
-            let word = u64::from_le_bytes(*chunk);
-            let zero_bytes = |word: u64| word.wrapping_sub(ONES) & !word & (ONES << 7);
-            let found = zero_bytes(word ^ (ONES * 0x22)) | zero_bytes(word ^ (ONES * 0x5c));
-            if found != 0 {
-                self.at += found.trailing_zeros() as usize / 8;
-                return;
-            }
-            self.at += 8;
+    /// Calls `item` before each item; it must read or skip the value.
+    pub fn array(&mut self, mut item: impl FnMut(&mut Self) -> Parsed<()>) -> Parsed<()> {
+        self.reader.open_array().map_err(explain)?;
+        while self.reader.next_item().map_err(explain)? {
+            item(self)?;
         }
-        while self.bytes.get(self.at).is_some_and(|byte| !matches!(byte, b'"' | b'\\')) {
-            self.at += 1;
-        }
-    }
-
-    /// Passes a string, and tells whether it has escapes.
-    #[inline]
-    fn skip_string(&mut self) -> Parsed<bool> {
-        let mut has_escapes = false;
-        self.at += 1;
-        loop {
-            self.skip_plain();
-            match self.bytes.get(self.at) {
-                Some(b'"') => break,
-                Some(_) => (self.at, has_escapes) = ((self.at + 2).min(self.bytes.len()), true),
-                None => return self.expected("the end of a string"),
-            }
-        }
-        self.at += 1;
-        Ok(has_escapes)
-    }
-
-    #[inline]
-    fn string(&mut self) -> Parsed<Cow<'a, [u8]>> {
-        if self.peek() != b'"' {
-            return self.expected("a string");
-        }
-        let start = self.at;
-        if !self.skip_string()? {
-            return Ok(Cow::Borrowed(&self.bytes[start + 1..self.at - 1]));
-        }
-        let text = serde_json::from_slice::<String>(&self.bytes[start..self.at]);
-        text.map(|text| Cow::Owned(text.into_bytes())).or_else(|_| self.expected("a valid string"))
-    }
-
-    /// A number, `true`, `false` or `null`.
-    #[inline]
-    fn word(&mut self) -> Parsed<&'a [u8]> {
-        let rest = &self.bytes[self.at..];
-        let length = match rest {
-            [b't', b'r', b'u', b'e', ..] | [b'n', b'u', b'l', b'l', ..] => 4,
-            [b'f', b'a', b'l', b's', b'e', ..] => 5,
-            [b'-', b'0'..=b'9', ..] | [b'0'..=b'9', ..] => {
-                let is_part = |byte: &u8| matches!(byte, b'0'..=b'9' | b'-' | b'+' | b'.' | b'e' | b'E');
-                rest.iter().position(|byte| !is_part(byte)).unwrap_or(rest.len())
-            }
-            _ => return self.expected("a value"),
-        };
-        self.at += length;
-        Ok(&rest[..length])
-    }
-
-    #[inline]
-    fn items(&mut self, [open, close]: [u8; 2], mut item: impl FnMut(&mut Self) -> Parsed<()>) -> Parsed<()> {
-        if !self.take(open) {
-            return self.expected(if open == b'{' { "an object" } else { "an array" });
-        }
-        self.depth += 1;
-        if self.depth > DEPTH_MAX {
-            return self.expected("at most 100 levels of nesting");
-        }
-        if !self.take(close) {
-            loop {
-                item(self)?;
-                if !self.take(b',') {
-                    break;
-                }
-            }
-            if !self.take(close) {
-                return self.expected("a comma or a closing bracket");
-            }
-        }
-        self.depth -= 1;
         Ok(())
-    }
-
-    pub fn array(&mut self, item: impl FnMut(&mut Self) -> Parsed<()>) -> Parsed<()> {
-        self.items(*b"[]", item)
     }
 
     /// Calls `field` with each name; it must read or skip the value.
     #[inline]
     pub fn object(&mut self, mut field: impl FnMut(&mut Self, &[u8]) -> Parsed<()>) -> Parsed<()> {
-        self.items(*b"{}", |parser| {
-            let name = parser.string()?;
-            if parser.take(b':') { field(parser, &name) } else { parser.expected("a colon") }
-        })
+        self.reader.open_object().map_err(explain)?;
+        while let Some(name) = self.reader.next_key().map_err(explain)? {
+            field(self, &name)?;
+        }
+        Ok(())
     }
 
     #[inline]
     pub fn skip(&mut self) -> Parsed<()> {
-        match self.peek() {
-            b'"' => self.skip_string().map(drop),
-            b'{' | b'[' => self.skip_nested(),
-            _ => self.word().map(drop),
-        }
-    }
-
-    #[inline(never)]
-    fn skip_nested(&mut self) -> Parsed<()> {
-        if self.peek() == b'{' { self.object(|parser, _| parser.skip()) } else { self.array(Self::skip) }
+        self.reader.skip().map_err(explain)
     }
 
     /// The text of the next value.
     pub fn raw(&mut self) -> Parsed<&'a [u8]> {
-        self.peek();
-        let start = self.at;
-        self.skip()?;
-        Ok(&self.bytes[start..self.at])
+        self.reader.raw().map_err(explain)
     }
 
     /// Reads an object into the slots of `row`, which are NULL. A name in another case counts if the exact one is missing.
@@ -207,14 +89,14 @@ impl<'a> Parser<'a> {
         match (self.peek(), ty) {
             (b'"', SqlType::Boolean) => Err(mismatch("a string", ty)),
             (b'"', _) => {
-                let bytes = self.string()?;
-                let text = str::from_utf8(&bytes).or_else(|_| self.expected("UTF-8"))?;
+                let bytes = self.reader.string().map_err(explain)?;
+                let text = str::from_utf8(&bytes).map_err(|_| expected("UTF-8", self.reader.position()))?;
                 from_text(text, ty, self.is_avro)
             }
             (b'{' | b'[', SqlType::String) => Ok(Value::string(compact(self.raw()?))),
             (b'{', _) => self.object_value(ty),
             (b'[', _) => self.array_value(ty),
-            _ => match (self.word()?, ty) {
+            _ => match (self.reader.word().map_err(explain)?, ty) {
                 (b"null", _) => Ok(Value::Null),
                 (word, SqlType::String) => Ok(Value::string(String::from_utf8_lossy(word))),
                 (word @ [b't' | b'f', ..], SqlType::Boolean | SqlType::Any) => {
@@ -303,6 +185,23 @@ impl<'a> Parser<'a> {
             _ => None,
         })
     }
+}
+
+#[cold]
+fn explain(error: json::Error) -> Box<str> {
+    let what = match error.problem {
+        Problem::NoColon => "a colon",
+        Problem::UnclosedArray | Problem::UnclosedObject => "a comma or a closing bracket",
+        Problem::UnclosedString { .. } => "the end of a string",
+        Problem::InvalidEscape { .. } => "a valid string",
+        Problem::TooDeep => &format!("at most {DEPTH_MAX} levels of nesting"),
+        other => other.expected(),
+    };
+    expected(what, error.at)
+}
+
+fn expected(what: &str, at: usize) -> Box<str> {
+    format!("expected {what} at byte {at} of the JSON text").into()
 }
 
 #[cold]

@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
+use milena_formats::json::{Escapes, push_string};
 use milena_sql_core::{Field, SqlType, Value, format_double};
 
 /// How dates and times are written.
@@ -14,20 +15,8 @@ pub enum Times {
     Text,
 }
 
-pub fn quote(text: &str, out: &mut String) {
-    out.push('"');
-    for character in text.chars() {
-        match character {
-            '"' | '\\' => out.extend(['\\', character]),
-            '\n' => out.push_str("\\n"),
-            '\t' => out.push_str("\\t"),
-            '\r' => out.push_str("\\r"),
-            // also those that JSON allows, so that a terminal can show the text
-            _ if character.is_control() => _ = write!(out, "\\u{:04x}", u32::from(character)),
-            _ => out.push(character),
-        }
-    }
-    out.push('"');
+fn quote(text: &str, out: &mut String) {
+    push_string(text, Escapes::Controls, out);
 }
 
 pub fn object(fields: &[Field], values: &[Value], times: Times, out: &mut String) {

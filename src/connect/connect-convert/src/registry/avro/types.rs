@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use milena_connect_api::{Error, Result, Type};
 
 use super::{ANYTHING, MAP_ENTRY, simple_name};
-use crate::json::Json;
+use crate::json::{self, Json};
 use crate::model::refuse;
 
 pub type Id = usize;
@@ -70,7 +70,7 @@ pub struct Types {
 impl Types {
     pub fn new(schema: &milena_schema::Schema) -> Result<Types> {
         let mut types = Types { nodes: Vec::new(), root: 0 };
-        types.root = types.add(&Json::parse(&schema.formatted("resolved"))?, "", &mut BTreeMap::new())?;
+        types.root = types.add(&json::parse(&schema.formatted("resolved"))?, "", &mut BTreeMap::new())?;
         Ok(types)
     }
 

@@ -7,7 +7,7 @@ use milena_connect_api::{Config, Error, Field, Result, Schema, Type, Value};
 
 use super::{ENUM, NULL_SYMBOL};
 use crate::cache::own_weight;
-use crate::json::{Json, ONE_OF, Reader, Style};
+use crate::json::{self, Json, ONE_OF, Reader, Style};
 use crate::model::{in_field, refuse, required};
 use crate::registry::{Unfolding, set_parameters};
 
@@ -19,7 +19,7 @@ pub fn interpret(
 ) -> Result<Schema> {
     let texts = referenced.iter().map(|(address, text)| (&**address, &**text)).chain([("", text)]);
     let documents =
-        texts.map(|(address, text)| Ok((address, Json::parse(text)?))).collect::<Result<BTreeMap<_, _>>>()?;
+        texts.map(|(address, text)| Ok((address, json::parse(text)?))).collect::<Result<BTreeMap<_, _>>>()?;
     let mut interpreter = Interpreter {
         documents: &documents,
         style,

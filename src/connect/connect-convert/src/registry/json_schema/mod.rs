@@ -166,7 +166,7 @@ impl Reader for JsonReader {
 
     fn read(&mut self, payload: &[u8]) -> Result<Data> {
         self.validator.check(payload)?;
-        let value = json::Reader::new(self.style).read(Some(&self.schema), &Json::parse(utf8(payload)?)?)?;
+        let value = json::Reader::new(self.style).read(Some(&self.schema), &json::parse(utf8(payload)?)?)?;
         Ok(Data::new(&self.schema, value))
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use milena_connect_api::{Data, Field, Result, Schema, Type};
 
-use crate::json::{Json, Reader, Style};
+use crate::json::{self, Json, Reader, Style};
 use crate::model::{Budget, optional, refuse};
 
 #[derive(Clone, Copy)]
@@ -18,7 +18,7 @@ pub struct Expansion {
 impl Expansion {
     /// `None` if `text` is not an object or array that has a schema.
     pub fn expand(self, name: &str, text: &str) -> Option<Data> {
-        let json = Json::parse(text).ok().filter(|_| text.starts_with(['{', '[']))?;
+        let json = json::parse(text).ok().filter(|_| text.starts_with(['{', '[']))?;
         let schema = self.schema(Some(name), &json, &mut Budget::default()).ok()??;
         Some(Data::new(&schema, Reader::new(Style::default()).read(Some(&schema), &json).ok()?))
     }
