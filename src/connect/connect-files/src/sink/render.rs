@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use milena_connect_api::{Config, Data, Error, Result, Schema, Value};
 use milena_connect_convert::{PlainJson, plain_text};
+use milena_formats::csv;
 
 use crate::keys::{self, COLUMNS_MAX, Format};
 
@@ -141,28 +142,28 @@ impl Renderer {
     }
 
     fn row(&self, cells: &[&str], out: &mut Vec<u8>) {
+        let mut line = String::with_capacity(cells.iter().map(|cell| cell.len() + 3).sum());
         for (index, cell) in cells.iter().enumerate() {
             if index > 0 {
-                out.push(self.separator as u8);
+                line.push(self.separator);
             }
-            let guard = if self.escapes_formulas && is_formula(cell) { "'" } else { "" };
-            // the reader may expect another separator than the writer
-            let needs_quotes = cell.contains([self.separator, ',', ';', '\t', '"', '\n', '\r'])
-                || cell.trim().len() < cell.len()
-                || cells == [""];
-            if needs_quotes || !guard.is_empty() {
-                out.extend_from_slice(format!("\"{guard}{}\"", cell.replace('"', "\"\"")).as_bytes());
-            } else {
-                out.extend_from_slice(cell.as_bytes());
+            if self.escapes_formulas && csv::is_formula(cell) && !is_number(cell) {
+                csv::push_field(&format!("'{cell}"), true, &mut line);
+                continue;
             }
+
+            // Readers trim a cell without quotes, and skip an empty line.
+            let would_be_lost = cell.trim().len() < cell.len() || cells == [""];
+            let needs_quotes = would_be_lost || csv::has_any_separator(cell) || cell.contains(self.separator);
+            csv::push_field(cell, needs_quotes, &mut line);
         }
+
+        out.extend_from_slice(line.as_bytes());
         out.push(b'\n');
     }
 }
 
-/// Whether a spreadsheet might evaluate the cell. A signed number is no formula.
-fn is_formula(cell: &str) -> bool {
-    let is_number = || cell.parse::<f64>().is_ok() && cell.ends_with(|last: char| last.is_ascii_digit());
-    cell.starts_with(['\t', '\r', '\n'])
-        || (cell.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']) && !is_number())
+/// A signed number starts like a formula, but is none.
+fn is_number(cell: &str) -> bool {
+    cell.parse::<f64>().is_ok() && cell.ends_with(|last: char| last.is_ascii_digit())
 }

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use encoding_rs::Encoding;
 use milena_connect_api::{Data, Error, Result, Schema, Value};
 use milena_connect_convert::PlainJson;
+use milena_formats::csv::Stop;
 use milena_runtime::File;
 use serde_json::{Value as Json, json};
 
 use super::table::{self, Layout, Table};
-use super::text::{Charset, Cursor, Stop};
-use crate::keys::Format;
+use super::text::{Charset, Cursor};
+use crate::keys::{COLUMNS_MAX, Format};
 use crate::{hash, task_error};
 
 /// The fingerprint covers this many bytes at the start of the file, and as many before the position.
@@ -252,7 +253,8 @@ impl Reader<'_> {
         from: &Progress,
     ) -> std::result::Result<Option<Data>, Stop> {
         if let (Some(table), Some(layout)) = (table, from.layout) {
-            return table.fit(cursor.row(layout.separator, self.options.csv.trims)?).map_err(Stop::Bad);
+            let fields = cursor.row(layout.separator, self.options.csv.trims, COLUMNS_MAX)?;
+            return table.fit(fields).map_err(Stop::Bad);
         }
         let line = cursor.line()?;
         match self.options.format {

@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use milena_connect_api::{Data, Field, Schema, Type, Value};
+use milena_formats::csv::Stop;
 
-use super::text::{Cursor, Stop};
+use super::text::Cursor;
+use crate::keys::COLUMNS_MAX;
 
 const SEPARATORS: [u8; 4] = *b",;\t|";
 /// The rows that decide, unless the file is complete with fewer.
@@ -58,7 +60,7 @@ fn sample(mut cursor: Cursor, separator: u8) -> Vec<Row> {
     let (mut rows, mut follows_empty_row) = (Vec::new(), false);
     while rows.len() < SAMPLE_ROWS {
         let start = cursor;
-        let fields = match cursor.row(separator, true) {
+        let fields = match cursor.row(separator, true, COLUMNS_MAX) {
             Err(Stop::Incomplete) => break,
             Err(Stop::Bad(reason)) => Err(reason),
             Ok(fields) => Ok(fields),
@@ -182,7 +184,8 @@ impl Table {
     /// Takes the header at `cursor`, unless the files have none. Configured names replace those of a header.
     pub fn new(cursor: &mut Cursor, layout: Layout, options: &Options) -> Result<Table, Stop> {
         let has_header = options.columns.is_empty() || options.header_line.is_some();
-        let mut header = if has_header { cursor.row(layout.separator, true)? } else { Vec::new() };
+        let mut header =
+            if has_header { cursor.row(layout.separator, true, COLUMNS_MAX)? } else { Vec::new() };
         header.truncate(layout.columns);
         let given = if options.columns.is_empty() { &header } else { &options.columns };
         let mut taken: BTreeSet<String> = given.iter().map(|name| name.trim().to_owned()).collect();

@@ -2,28 +2,15 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
+use milena_formats::csv::{self, Spaces};
 use milena_sql_core::{SqlType, Value};
 
 use super::json_read::Parsed;
 
 /// The fields of the first line, as in RFC 4180.
 pub fn split(text: &str, delimiter: char) -> Parsed<Vec<String>> {
-    let (mut fields, mut field, mut rest) = (Vec::new(), String::new(), text.chars().peekable());
-    while let Some(character) = rest.next() {
-        match character {
-            '"' if field.is_empty() => loop {
-                match rest.next().ok_or("a quote is not closed")? {
-                    '"' if rest.next_if_eq(&'"').is_none() => break,
-                    quoted => field.push(quoted),
-                }
-            },
-            '\n' | '\r' => break,
-            _ if character == delimiter => fields.push(std::mem::take(&mut field)),
-            _ => field.push(character),
-        }
-    }
-    fields.push(field);
-    Ok(fields)
+    let row = csv::first_row(text, delimiter, Spaces::Keep);
+    if row.has_open_quote { Err("a quote is not closed".into()) } else { Ok(row.fields) }
 }
 
 pub fn join(values: &[Value], delimiter: char) -> String {
@@ -34,20 +21,18 @@ pub fn join(values: &[Value], delimiter: char) -> String {
         Value::Timestamp(number) => number.to_string(),
         _ => value.to_string(),
     };
-    // the rules of Commons CSV, since keys must have the bytes that ksqlDB gives them
-    let quoted = |(index, value): (usize, &Value)| {
-        let text = field(value);
-        let is_odd = |first: char| first <= '#' || (index == 0 && !first.is_ascii_alphanumeric());
-        let has_odd_start = text.chars().next().map_or(index == 0 && !value.is_null(), is_odd);
-        match has_odd_start
-            || text.contains([delimiter, '"', '\n', '\r'])
-            || text.ends_with(|last| last <= ' ')
-        {
-            true => format!("\"{}\"", text.replace('"', "\"\"")),
-            false => text,
+
+    let mut line = String::new();
+    for (index, value) in values.iter().enumerate() {
+        if index > 0 {
+            line.push(delimiter);
         }
-    };
-    Vec::from_iter(values.iter().enumerate().map(quoted)).join(&delimiter.to_string())
+        // Keys must have the bytes that ksqlDB gives them, and it writes with Commons CSV.
+        let text = field(value);
+        let needs_quotes = !value.is_null() && csv::commons_csv_quotes(&text, delimiter, index == 0);
+        csv::push_field(&text, needs_quotes, &mut line);
+    }
+    line
 }
 
 pub fn is_kafka_type(ty: &SqlType) -> bool {

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use milena_formats::csv::{self, Row, Spaces};
 use milena_types::{Offset, PartitionIndex, TopicName, TopicPartition};
 
 use crate::command::text::decode;
@@ -12,8 +13,6 @@ use crate::command::text::decode;
 const SEPARATORS: [char; 4] = [',', ';', '\t', '|'];
 /// Columns that hold the new offset, by preference. The others come from a table of committed offsets.
 const OFFSET_NAMES: [&str; 4] = ["newoffset", "offset", "currentoffset", "committed"];
-/// A spreadsheet reads a cell that starts like this as a formula, or as text after an apostrophe.
-const FORMULA: [char; 7] = ['=', '+', '-', '@', '\t', '\r', '\''];
 
 /// How many characters at the beginning decide about the separator.
 const SAMPLE: usize = 10_000;
@@ -31,12 +30,6 @@ pub struct FileOffset {
     pub at: TopicPartition,
     /// The offset.
     pub offset: Offset,
-}
-
-/// A line with its number, split at the separators.
-struct Row {
-    line: usize,
-    cells: Vec<String>,
 }
 
 /// The columns of a file.
@@ -58,14 +51,14 @@ pub fn read(bytes: &[u8]) -> Result<Vec<FileOffset>, String> {
     };
     let begin = text.char_indices().nth(SAMPLE).map_or(text, |(end, _)| &text[..end]);
     let count = |separator: &char| {
-        let rows = rows(begin, *separator);
+        let rows = Vec::from_iter(csv::rows(begin, *separator, Spaces::Trim));
         let columns = heading(&rows).map(|(_, columns)| columns);
         rows.iter().filter(|row| read_row(row, columns).is_ok()).count()
     };
     // `max_by_key` returns the last of several equal ones
     let separator = named.or_else(|| SEPARATORS.into_iter().rev().max_by_key(count)).unwrap_or(',');
-    let mut rows = rows(text, separator);
-    rows.retain(|row| row.cells.iter().any(|cell| !cell.is_empty()));
+    let mut rows = Vec::from_iter(csv::rows(text, separator, Spaces::Trim));
+    rows.retain(|row| row.fields.iter().any(|cell| !cell.is_empty()));
     if named.is_some() {
         rows.remove(0);
     }
@@ -76,7 +69,7 @@ pub fn read(bytes: &[u8]) -> Result<Vec<FileOffset>, String> {
         rows.drain(..=at);
     }
     let mut offsets = Vec::new();
-    let mut lines: BTreeMap<(Option<String>, TopicPartition), (usize, Offset)> = BTreeMap::new();
+    let mut lines: BTreeMap<(Option<String>, TopicPartition), (u64, Offset)> = BTreeMap::new();
     for row in &rows {
         let found = read_row(row, columns).map_err(|error| format!("line {}: {error}", row.line))?;
         let key = (found.group.clone(), found.at.clone());
@@ -94,57 +87,13 @@ pub fn read(bytes: &[u8]) -> Result<Vec<FileOffset>, String> {
     }
 }
 
-/// Splits the text at line ends and separators outside of quotes. Quotes are removed, and spaces around them.
-fn rows(text: &str, separator: char) -> Vec<Row> {
-    let (mut rows, mut line, mut start) = (Vec::new(), 1, 1);
-    let (mut cells, mut cell) = (Vec::new(), Cell::default());
-    let mut characters = text.chars().peekable();
-    while let Some(character) = characters.next() {
-        let is_end = character == '\n' || (character == '\r' && characters.peek() != Some(&'\n'));
-        line += usize::from(is_end);
-        match character {
-            '"' if cell.in_quotes && characters.next_if_eq(&'"').is_some() => cell.text.push('"'),
-            '"' if cell.in_quotes => cell.in_quotes = false,
-            '"' if cell.text.trim().is_empty() => {
-                cell = Cell { text: String::new(), in_quotes: true, was_quoted: true };
-            }
-            _ if cell.in_quotes => cell.text.push(character),
-            _ if character == separator => cells.push(std::mem::take(&mut cell).finish()),
-            _ if is_end => {
-                cells.push(std::mem::take(&mut cell).finish());
-                rows.push(Row { line: start, cells: std::mem::take(&mut cells) });
-                start = line;
-            }
-            _ if cell.was_quoted && character.is_whitespace() => {}
-            _ => cell.text.push(character),
-        }
-    }
-    cells.push(cell.finish());
-    rows.push(Row { line: start, cells });
-    rows
-}
-
-/// The cell that is being read.
-#[derive(Default)]
-struct Cell {
-    text: String,
-    in_quotes: bool,
-    was_quoted: bool,
-}
-
-impl Cell {
-    fn finish(self) -> String {
-        if self.was_quoted { self.text } else { self.text.trim().to_owned() }
-    }
-}
-
 /// The first row with names of columns, if the file starts with one.
 fn heading(rows: &[Row]) -> Option<(usize, Columns)> {
     let columns = |row: &Row| {
         let plain = |cell: &String| {
             cell.chars().filter(|c| c.is_alphanumeric()).flat_map(char::to_lowercase).collect::<String>()
         };
-        let names: Vec<String> = row.cells.iter().map(plain).collect();
+        let names: Vec<String> = row.fields.iter().map(plain).collect();
         let find = |wanted: &str| names.iter().position(|name| name == wanted);
         Some(Columns {
             group: find("group"),
@@ -157,19 +106,19 @@ fn heading(rows: &[Row]) -> Option<(usize, Columns)> {
 }
 
 fn read_row(row: &Row, columns: Option<Columns>) -> Result<FileOffset, String> {
-    let used = row.cells.iter().rposition(|cell| !cell.is_empty()).map_or(0, |last| last + 1);
+    let used = row.fields.iter().rposition(|cell| !cell.is_empty()).map_or(0, |last| last + 1);
     let columns = match (columns, used) {
         (Some(columns), _) => columns,
         (None, 3) => Columns { group: None, topic: 0, partition: 1, offset: 2 },
         (None, 4) => Columns { group: Some(0), topic: 1, partition: 2, offset: 3 },
         _ => {
-            let found: String = row.cells.join(" ").trim_end().chars().take(SHOWN_MAX).collect();
+            let found: String = row.fields.join(" ").trim_end().chars().take(SHOWN_MAX).collect();
             return Err(format!(
                 "expected topic, partition and offset, or group, topic, partition and offset, not `{found}`"
             ));
         }
     };
-    let cell = |at: usize| row.cells.get(at).map(String::as_str).unwrap_or_default();
+    let cell = |at: usize| row.fields.get(at).map(String::as_str).unwrap_or_default();
     let number = |what: &str, text: &str| {
         // programs that keep numbers as floats write whole numbers like this
         let text = text.strip_suffix(".0").unwrap_or(text);
@@ -182,31 +131,19 @@ fn read_row(row: &Row, columns: Option<Columns>) -> Result<FileOffset, String> {
     let index = i32::try_from(number("a partition", partition)?);
     let index = index.map_err(|_| format!("`{partition}` is not a partition: it is too large"))?;
     let offset = Offset(number("an offset", cell(columns.offset))?);
-    let group = columns.group.map(|group| unescape(cell(group)).to_owned());
+    let group = columns.group.map(|group| csv::unescape_formula(cell(group)).to_owned());
     Ok(FileOffset { group, at: TopicPartition { topic, partition: PartitionIndex(index) }, offset })
 }
 
 /// Writes a line. Apache Kafka's tool reads it too.
 pub fn write(group: Option<&str>, at: &TopicPartition, offset: Offset) -> String {
-    let group = group.map(|group| format!("{},", quoted(&escape(group)))).unwrap_or_default();
-    format!("{group}{},{},{offset}", at.topic, at.partition)
-}
-
-fn quoted(cell: &str) -> String {
-    let is_plain = |character: char| character.is_alphanumeric() || "._-/:'@+=".contains(character);
-    match cell.chars().all(is_plain) {
-        true => cell.to_owned(),
-        false => format!("\"{}\"", cell.replace('"', "\"\"")),
+    let mut line = String::new();
+    if let Some(group) = group.map(csv::escape_formula) {
+        let is_plain = |character: char| character.is_alphanumeric() || "._-/:'@+=".contains(character);
+        csv::push_field(&group, !group.chars().all(is_plain), &mut line);
+        line.push(',');
     }
-}
-
-/// Puts an apostrophe in front of text that a spreadsheet would take for a formula.
-fn escape(cell: &str) -> String {
-    if cell.starts_with(FORMULA) { format!("'{cell}") } else { cell.to_owned() }
-}
-
-fn unescape(cell: &str) -> &str {
-    cell.strip_prefix('\'').filter(|rest| rest.starts_with(FORMULA)).unwrap_or(cell)
+    format!("{line}{},{},{offset}", at.topic, at.partition)
 }
 
 #[cfg(test)]

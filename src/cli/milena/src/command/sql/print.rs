@@ -5,6 +5,7 @@ use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
 use clap::ValueEnum;
+use milena_formats::csv;
 use milena_runtime::Runtime;
 use milena_sql::Event;
 use milena_types::Instant;
@@ -48,12 +49,13 @@ fn string(cell: &str) -> Option<String> {
 }
 
 fn csv_text(text: &str, for_terminal: bool) -> String {
-    let is_formula = text.starts_with(['\t', '\r', '\n'])
-        || text.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']);
-    let text = if for_terminal { printable(text) } else { Cow::Borrowed(text) };
-    let text = if is_formula { format!("'{text}") } else { text.into_owned() };
-    let needs_quotes = text.is_empty() || text.contains([',', ';', '"', '\t', '\n', '\r']);
-    if needs_quotes { format!("\"{}\"", text.replace('"', "\"\"")) } else { text }
+    let shown = if for_terminal { printable(text) } else { Cow::Borrowed(text) };
+    let shown = if csv::is_formula(text) { format!("'{shown}") } else { shown.into_owned() };
+
+    // An empty field without quotes stands for NULL.
+    let mut field = String::new();
+    csv::push_field(&shown, shown.is_empty() || csv::has_any_separator(&shown), &mut field);
+    field
 }
 
 fn csv_cell(cell: &str, for_terminal: bool) -> String {
