@@ -101,6 +101,13 @@ fn validation_names_each_wrong_key() {
 }
 
 #[test]
+fn quoted_text_is_plain_in_the_pattern_of_a_sink() {
+    let sink = "connector.class=a.Out\ntopics.regex=\\\\Qa.b\\\\E\nerrors.deadletterqueue.topic.name=";
+    assert_eq!(problems("", &format!("{sink}a.b")).0, ["topics.regex"], "it would read its own dead letters");
+    assert_eq!(problems("", &format!("{sink}axb")).0, [""; 0]);
+}
+
+#[test]
 fn each_key_of_a_connector_without_effect_is_named() {
     let read = "name=n\nconnector.class=In\nport=1\nerrors.tolerance=all\nproducer.override.acks=1\n\
         topic.creation.groups=g\ntopic.creation.g.include=a\ntopic.creation.default.partitions=1\n\
@@ -183,6 +190,25 @@ fn the_first_matching_group_gives_a_topic_its_settings() {
     assert_eq!(settings("xz"), "7 2 []");
     assert_eq!(settings("xy"), r#"3 2 [("cleanup.policy", "compact")]"#);
     assert_eq!(settings("ax"), r#"3 2 [("retention.ms", "1")]"#);
+}
+
+#[test]
+fn quoted_text_is_plain_in_the_patterns_of_a_group_of_topics() {
+    for (patterns, expected) in
+        [(r"g.include=\\Qa.b\\E", [7, 3]), ("g.include=.*\ng.exclude=\\\\Qa.b\\\\E", [3, 7])]
+    {
+        let text = format!(
+            "groups=g\ndefault.partitions=3\ndefault.replication.factor=1\ng.partitions=7\n{patterns}"
+        );
+        let config: Config =
+            config(&text).0.iter().map(|(key, value)| (format!("topic.creation.{key}"), value)).collect();
+        let creation = TopicCreation::new(&config).unwrap().unwrap();
+        assert_eq!(
+            ["a.b", "axb"].map(|name| creation.topic(name).unwrap().partitions),
+            expected,
+            "{patterns}"
+        );
+    }
 }
 
 #[test]

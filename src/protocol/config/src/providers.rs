@@ -366,6 +366,14 @@ mod tests {
     }
 
     #[test]
+    fn quoted_text_in_the_allowlist_is_plain() {
+        let pattern = r"config.providers.env.param.allowlist.pattern=\\Qa.b\\E";
+        let reason = |name| refused(&format!("{pattern}\nlog.dirs=${{env:{name}}}"));
+        assert!(reason("a.b").ends_with("the environment variable a.b is not set"));
+        assert!(reason("axb").contains("allowlist.pattern does not allow axb"));
+    }
+
+    #[test]
     fn parameters_restrict_what_a_provider_reads() {
         let pattern = "config.providers.env.param.allowlist.pattern=DA.*\n";
         assert_eq!(

@@ -1,12 +1,11 @@
 //! DescribeTransactions and ListTransactions.
 
-use milena_text::pattern::expand_quotes;
+use milena_text::pattern::{Re2, Re2Error};
 use milena_types::{ErrorCode, Timestamp};
 use milena_wire::Str;
 use milena_wire::messages::describe_transactions_response as described;
 use milena_wire::messages::list_transactions_request::ListTransactionsRequest;
 use milena_wire::messages::list_transactions_response::{ListTransactionsResponse, TransactionState};
-use regex::bytes::{Regex, RegexBuilder};
 
 use crate::partitions::Partitions;
 use crate::status::Status;
@@ -58,7 +57,7 @@ pub(crate) fn list<'a>(
         (ids.is_empty() || ids.contains(&state.producer_id.0))
             && (names.is_empty() || names.iter().any(|name| **name == *state.status.name()))
             && (request.duration_filter < 0 || age_ms > request.duration_filter)
-            && pattern.as_ref().is_none_or(|pattern| pattern.is_match(id.as_bytes()))
+            && pattern.as_ref().is_none_or(|pattern| pattern.matches(id))
     };
     let listed = states.filter(is_selected).map(|(id, state)| TransactionState {
         transactional_id: id.clone(),
@@ -75,24 +74,11 @@ pub(crate) fn list<'a>(
 }
 
 /// Compiles a pattern for whole transactional ids. `None` for an empty one.
-fn pattern(pattern: &str) -> Result<Option<Regex>, regex::Error> {
+fn pattern(pattern: &str) -> Result<Option<Re2>, Re2Error> {
     if pattern.is_empty() {
         return Ok(None);
     }
-    let pattern = &expand_quotes(pattern);
-    // no limit covers the case folding of Unicode classes, so case is ignored for ASCII only. RE2 lacks the flags that
-    // would get around this
-    let of_group = |group| str::chars(group).take_while(|flag| flag.is_ascii_alphabetic() || *flag == '-');
-    let flags: String = pattern.split("(?").skip(1).flat_map(of_group).collect();
-    if flags.contains(['u', 'x']) {
-        return Err(regex::Error::Syntax("the flags u and x are not supported".to_owned()));
-    }
-    let build = |text: &str| {
-        RegexBuilder::new(text).unicode(!flags.contains('i')).size_limit(PATTERN_BYTES_MAX).build()
-    };
-    // an invalid pattern must not become valid between the parentheses
-    build(pattern)?;
-    build(&format!(r"\A(?:{pattern})\z")).map(Some)
+    Re2::new(pattern, PATTERN_BYTES_MAX).map(Some)
 }
 
 #[cfg(test)]
@@ -102,7 +88,7 @@ mod tests {
     #[test]
     fn quoted_text_in_a_pattern_is_plain() {
         let quoted = pattern(r"\Qa.b(?x)\E-\d").unwrap().unwrap();
-        assert!(quoted.is_match(b"a.b(?x)-1"));
-        assert!(!quoted.is_match(b"axb(?x)-1"));
+        assert!(quoted.matches("a.b(?x)-1"));
+        assert!(!quoted.matches("axb(?x)-1"));
     }
 }

@@ -12,6 +12,8 @@
 //! `parse` reads Java's syntax into a tree, and `print` writes the tree for one of two engines. The `automaton`
 //! searches in linear time. The `backtracker` takes what an automaton cannot do, such as look-around and back
 //! references. Both count their work in *steps*; a step is about the time that the automaton needs for one byte.
+//!
+//! [`Re2`] is for the few patterns that have the syntax of RE2 in Kafka.
 
 mod automaton;
 mod backtracker;
@@ -19,6 +21,8 @@ mod classes;
 mod matcher;
 mod parse;
 mod print;
+mod quote;
+mod re2;
 mod replacement;
 mod tree;
 
@@ -28,6 +32,8 @@ use std::sync::Arc;
 use automaton::Automaton;
 use backtracker::Backtracker;
 pub use matcher::{Match, Matcher};
+pub use quote::{expand_quotes, quote};
+pub use re2::{Re2, Re2Error};
 pub use replacement::Replacement;
 use replacement::UnknownGroup;
 use tree::Tree;
@@ -207,46 +213,6 @@ pub fn matches_any(patterns: &[Pattern], text: &str) -> Result<bool, TooMuchWork
         }
     }
     Ok(false)
-}
-
-/// A pattern that matches exactly `text`, in Java's syntax and in that of RE2.
-pub fn quote(text: &str) -> String {
-    let mut quoted = String::new();
-    for character in text.chars() {
-        // digits too, since they would extend a back reference or an octal escape before them
-        if character.is_ascii() && !character.is_ascii_alphabetic() {
-            quoted.push_str(&format!(r"\x{:02X}", u32::from(character)));
-        } else {
-            quoted.push(character);
-        }
-    }
-    quoted
-}
-
-/// Replaces each `\Q…\E` by the [`quote`] of its content. RE2 has the same construct.
-pub fn expand_quotes(pattern: &str) -> String {
-    let mut expanded = String::new();
-    let mut characters = pattern.chars();
-
-    while let Some(character) = characters.next() {
-        if character != '\\' {
-            expanded.push(character);
-            continue;
-        }
-        match characters.next() {
-            Some('Q') => {
-                let rest = characters.as_str();
-                let (quoted, after) = rest.split_once(r"\E").unwrap_or((rest, ""));
-                expanded.push_str(&quote(quoted));
-                characters = after.chars();
-            }
-            escaped => {
-                expanded.push('\\');
-                expanded.extend(escaped);
-            }
-        }
-    }
-    expanded
 }
 
 #[cfg(test)]

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use milena_client::registry::Schema;
 use milena_connect_api::{Data, Error, Header, Origin, Record, Result};
 use milena_connect_convert::{HeaderConverter, Role, Transforms, classes};
-use regex::{Captures, Regex};
 use serde_json::Value;
 
 use crate::mock::{Mock, format_of};
@@ -103,14 +102,27 @@ fn comparable(verb: &str, class: &str, answer: &str) -> Vec<Value> {
     answer.split(" | ").enumerate().map(part).collect()
 }
 
+/// Replaces each `@name` by its definition.
+fn expand(line: &str, definitions: &BTreeMap<String, String>) -> String {
+    let mut parts = line.split('@');
+    let mut expanded = parts.next().unwrap().to_owned();
+    for part in parts {
+        let rest = part.trim_start_matches(|next: char| next.is_alphanumeric() || next == '_');
+        let name = &part[..part.len() - rest.len()];
+        expanded.push_str(if name.is_empty() { "@" } else { &definitions[name] });
+        expanded.push_str(rest);
+    }
+    expanded
+}
+
 /// Returns the number of cases.
 fn replay(file: &str) -> usize {
-    let (name, mut definitions) = (Regex::new(r"@(\w+)").unwrap(), BTreeMap::<String, String>::new());
+    let mut definitions = BTreeMap::new();
     let mut lines =
         file.lines().zip(1..).filter(|(line, _)| !line.is_empty() && !line.starts_with('#')).peekable();
     let (mut count, mut failures) = (0, Vec::new());
     while let Some((line, number)) = lines.next() {
-        let line = name.replace_all(line, |found: &Captures| definitions[&found[1]].clone());
+        let line = expand(line, &definitions);
         let [verb, class, rest] = line.splitn(3, ' ').collect::<Vec<_>>()[..] else {
             panic!("line {number}")
         };
@@ -140,6 +152,34 @@ fn converters_and_transforms_answer_like_those_of_kafka_and_debezium() {
 #[test]
 fn converters_with_a_registry_answer_like_those_of_confluent() {
     assert!(replay(CONFLUENT) > 60);
+}
+
+#[test]
+fn quoted_text_is_plain_in_every_pattern() {
+    let column = |name| format!(r#"{{"type":"string","field":"{name}"}}"#);
+    let columns = ["id", "aggregatetype", "aggregateid", "payload"].map(column).join(",");
+    let outbox_event = format!(
+        r#"{{"type":"struct","name":"t.Envelope","fields":[{{"type":"struct","field":"after","fields":[{columns}]}},
+        {{"type":"string","field":"op"}},{{"type":"int64","field":"ts_ms"}}]}} = {{"op":"c","ts_ms":1,
+        "after":{{"id":"1","aggregatetype":"NAME","aggregateid":"1","payload":"x"}}}}"#
+    );
+    let key = r#"{"type":"struct","fields":[{"type":"int32","field":"id"}]} = {"id":1}"#;
+    let key_field =
+        r"topic.regex=.*; topic.replacement=t; key.field.regex=\Qa.b\E; key.field.replacement=hit";
+
+    for (class, settings, value, sign_of_match) in [
+        ("RegexRouter", r"regex=\Qa.b\E; replacement=hit", "-", "hit"),
+        ("Filter", r"predicate=TopicNameMatches; pattern=\Qa.b\E", "-", "dropped"),
+        ("ByLogicalTableRouter", r"topic.regex=\Qa.b\E; topic.replacement=hit", "-", "hit"),
+        ("ByLogicalTableRouter", key_field, "-", "hit"),
+        ("EventRouter", r"route.topic.regex=\Qa.b\E; route.topic.replacement=hit", &outbox_event, "hit"),
+    ] {
+        let matches = |name: &str| {
+            let parts = ["", settings, &format!("{name} null null"), key, &value.replace("NAME", name)];
+            transform(class, &parts).unwrap().contains(sign_of_match)
+        };
+        assert_eq!(["a.b", "axb"].map(matches), [true, false], "{settings}");
+    }
 }
 
 #[test]

@@ -369,6 +369,35 @@ fn lists_cover_names_that_are_not_ascii() {
 }
 
 #[test]
+fn quoted_text_is_plain_in_every_pattern() {
+    type Matches = fn(&Settings, &str) -> frame::Result<bool>;
+    let cases: [(&str, Matches); 8] = [
+        (r"schema.include.list=\Qa.b\E", |all, name| all.selection.captures(name, "t")),
+        (r"table.include.list=\Qa.b\E", |all, name| all.selection.tables.accepts(name)),
+        (r"column.exclude.list=\Qa.b\E", |all, name| Ok(!all.selection.columns.accepts(name)?)),
+        (r"message.prefix.include.list=\Qa.b\E", |all, name| all.selection.messages.accepts(name)),
+        (r"column.mask.with.3.chars=\Qa.b\E", |all, name| Ok(all.selection.mask_of(name)?.is_some())),
+        (r"snapshot.include.collection.list=\Qa.b\E", |all, name| {
+            names::matches_any(&all.snapshot.tables, name)
+        }),
+        (r"message.key.columns=\Qa.b\E:id", |all, name| {
+            names::matches_any(&all.selection.keys, &format!("{name}.id"))
+        }),
+        (r"replica.identity.autoset.values=\Qa.b\E:FULL", |all, name| {
+            names::matches(&all.slot.identities[0].tables, name)
+        }),
+    ];
+    for (line, matches) in cases {
+        let settings = settings(line);
+        assert_eq!(
+            ["a.b", "axb"].map(|name| matches(&settings, name).ok()),
+            [Some(true), Some(false)],
+            "{line}"
+        );
+    }
+}
+
+#[test]
 fn patterns_match_whole_names_and_names_are_adjusted() {
     let selection = &settings(r"table.include.list=public\.a{1,2},.*\.B").selection;
     assert_eq!(

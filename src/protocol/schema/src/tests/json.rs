@@ -69,6 +69,8 @@ fn values_are_checked_against_each_keyword() {
         ("INT", "2.0", "2.5"),
         (r#"{"type":["string","null"],"maxLength":1}"#, r#""é""#, r#""ab""#),
         (r#"{"pattern":"^(?!tmp)\\w+\\Q(\\E$"}"#, r#""a(""#, r#""tmp(""#),
+        (r#"{"pattern":"\\Qa.b\\E"}"#, r#""a.b""#, r#""axb""#),
+        (r#"{"patternProperties":{"\\Qa.b\\E":INT}}"#, r#"{"axb":null}"#, r#"{"a.b":null}"#),
         (r#"{"pattern":"^\\p{L}{1,255}$"}"#, r#""é""#, r#""1""#),
         (r#"{"not":{"type":"string","pattern":"\\X"}}"#, "1", r#""a""#),
         (

@@ -4,10 +4,9 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use milena_text::pattern::expand_quotes;
+use milena_text::pattern::{Re2, Re2Error};
 use milena_types::Instant;
 use milena_wire::Str;
-use regex::bytes::{Regex, RegexBuilder};
 
 use super::{Counts, record};
 use crate::classic::NEVER;
@@ -30,22 +29,10 @@ const COMPILING_WORK: usize = 128;
 /// The time between two slices.
 const SLICE_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The Unicode classes that can match in topic names, which are ASCII.
-const CLASSES: [(&str, &str); 8] = [
-    ("L", "A-Za-z"),
-    ("{L}", "A-Za-z"),
-    ("{Latin}", "A-Za-z"),
-    ("{Lu}", "A-Z"),
-    ("{Ll}", "a-z"),
-    ("N", "0-9"),
-    ("{N}", "0-9"),
-    ("{Nd}", "0-9"),
-];
-
 /// A pattern that matches whole names.
 #[derive(Clone, Debug)]
 pub(super) struct Compiled {
-    regex: Regex,
+    regex: Re2,
     size: usize,
 }
 
@@ -54,46 +41,14 @@ pub(super) fn compile(pattern: &str) -> Result<Compiled, String> {
     if pattern.len() > PATTERN_BYTES_MAX {
         return Err(format!("it is longer than {PATTERN_BYTES_MAX} bytes"));
     }
-    let pattern = translated(&expand_quotes(pattern));
-    // RE2 has neither flag. With them, Unicode classes could be case-folded, which no limit covers
-    let flags = |group| str::chars(group).take_while(|flag| flag.is_ascii_alphabetic() || *flag == '-');
-    if pattern.split("(?").skip(1).flat_map(flags).any(|flag| matches!(flag, 'u' | 'x')) {
-        return Err("the flags u and x are not supported".to_owned());
-    }
     for size in SIZES {
-        let build = |text: &str| RegexBuilder::new(text).unicode(false).octal(true).size_limit(size).build();
-        // `a)(b` would be valid between the anchors
-        match build(&pattern).and_then(|_| build(&format!("^(?:{pattern})$"))) {
+        match Re2::for_ascii(pattern, size) {
             Ok(regex) => return Ok(Compiled { regex, size }),
-            Err(regex::Error::CompiledTooBig(_)) => {}
-            Err(error) => {
-                return Err(error.to_string().rsplit("error: ").next().unwrap_or_default().to_owned());
-            }
+            Err(Re2Error::TooLarge) => {}
+            Err(Re2Error::Invalid(reason)) => return Err(reason),
         }
     }
     Err(format!("it needs more than {} bytes when it is compiled", SIZES[SIZES.len() - 1]))
-}
-
-/// Rewrites what RE2 has and `regex` lacks without Unicode: `\pL`, and the hyphen in `[\w-.]`.
-fn translated(mut rest: &str) -> String {
-    let mut result = String::new();
-    while let Some((before, after)) = rest.split_once('\\')
-        && let Some(letter) = after.chars().next()
-    {
-        result += before;
-        rest = &after[letter.len_utf8()..];
-        match (letter, CLASSES.iter().find(|(name, _)| rest.starts_with(name))) {
-            ('p' | 'P', Some((name, class))) => {
-                result.extend([if letter == 'p' { "[" } else { "[^" }, class, "]"]);
-                rest = &rest[name.len()..];
-            }
-            ('d' | 's' | 'w' | 'D' | 'S' | 'W', _) if rest.starts_with('-') => {
-                result.extend(['\\', letter, '\\'])
-            }
-            _ => result.extend(['\\', letter]),
-        }
-    }
-    result + rest
 }
 
 /// The patterns of a group.
@@ -222,9 +177,7 @@ impl Patterns {
                 return None;
             }
             *work += compiled.size * topic.name.len();
-            if compiled.regex.is_match(topic.name.as_bytes())
-                && self.is_visible(decision.cluster, pattern, topic.name)
-            {
+            if compiled.regex.matches(topic.name) && self.is_visible(decision.cluster, pattern, topic.name) {
                 found.push(Str::copy_from(topic.name));
             }
         }
@@ -239,7 +192,7 @@ mod tests {
     use super::*;
 
     fn matches(pattern: &str, name: &str) -> bool {
-        compile(pattern).unwrap().regex.is_match(name.as_bytes())
+        compile(pattern).unwrap().regex.matches(name)
     }
 
     #[test]

@@ -1,0 +1,112 @@
+//! Patterns in the syntax of RE2, which Kafka uses where a broker matches for a client. They have `\Q…\E`, but no
+//! look-around and no back references, so a match costs at most the size of the automaton times that of the text.
+
+use regex_automata::meta;
+use regex_automata::util::syntax;
+
+use super::quote::expand_quotes;
+
+/// The Unicode classes that can match in topic names, which are ASCII.
+const CLASSES: [(&str, &str); 8] = [
+    ("L", "A-Za-z"),
+    ("{L}", "A-Za-z"),
+    ("{Latin}", "A-Za-z"),
+    ("{Lu}", "A-Z"),
+    ("{Ll}", "a-z"),
+    ("N", "0-9"),
+    ("{N}", "0-9"),
+    ("{Nd}", "0-9"),
+];
+
+/// Why a pattern is refused.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Re2Error {
+    /// What is wrong with it, as a clause such as `unopened group`.
+    Invalid(String),
+    /// Its automaton needs more memory than it may have.
+    TooLarge,
+}
+
+/// A compiled pattern that matches whole texts.
+#[derive(Clone, Debug)]
+pub struct Re2(meta::Regex);
+
+impl Re2 {
+    /// Compiles a pattern into an automaton of at most `bytes_max` bytes.
+    ///
+    /// # Errors
+    /// If the pattern is invalid or too large.
+    pub fn new(source: &str, bytes_max: usize) -> Result<Re2, Re2Error> {
+        let source = expand_quotes(source);
+        // No limit covers the case folding of Unicode classes, so case is ignored for ASCII only.
+        let ignores_case = flags(&source).any(|flag| flag == 'i');
+        Re2::compile(&source, syntax::Config::new().unicode(!ignores_case), bytes_max)
+    }
+
+    /// The same for texts of ASCII, such as the names of topics. The automaton is much smaller.
+    ///
+    /// # Errors
+    /// As [`Re2::new`].
+    pub fn for_ascii(source: &str, bytes_max: usize) -> Result<Re2, Re2Error> {
+        let source = translated(&expand_quotes(source));
+        Re2::compile(&source, syntax::Config::new().unicode(false).octal(true), bytes_max)
+    }
+
+    /// Whether it matches all of `text`.
+    pub fn matches(&self, text: &str) -> bool {
+        self.0.is_match(text)
+    }
+
+    fn compile(source: &str, syntax: syntax::Config, bytes_max: usize) -> Result<Re2, Re2Error> {
+        // RE2 has neither flag. With them, Unicode classes could be case-folded, which no limit covers.
+        if flags(source).any(|flag| matches!(flag, 'u' | 'x')) {
+            return Err(Re2Error::Invalid("the flags u and x are not supported".to_owned()));
+        }
+
+        let mut builder = meta::Builder::new();
+        builder.configure(meta::Config::new().nfa_size_limit(Some(bytes_max)).utf8_empty(false));
+        builder.syntax(syntax.utf8(false));
+        let build = |source: &str| builder.build(source).map_err(|error| explain(&error));
+
+        // `a)(b` would be valid between the anchors.
+        build(source)?;
+        build(&format!(r"\A(?:{source})\z")).map(Re2)
+    }
+}
+
+fn explain(error: &meta::BuildError) -> Re2Error {
+    if error.size_limit().is_some() {
+        return Re2Error::TooLarge;
+    }
+    // A syntax error first shows the pattern, and has its reason last.
+    let message = error.syntax_error().map_or_else(|| error.to_string(), ToString::to_string);
+    Re2Error::Invalid(message.rsplit("error: ").next().unwrap_or_default().to_owned())
+}
+
+/// The letters of all that looks like a group of flags, such as `(?i)` or `(?s-m:`.
+fn flags(source: &str) -> impl Iterator<Item = char> {
+    let groups = source.split("(?").skip(1);
+    groups.flat_map(|group| group.chars().take_while(|flag| flag.is_ascii_alphabetic() || *flag == '-'))
+}
+
+/// Rewrites what RE2 has and `regex-automata` lacks without Unicode: `\pL`, and the hyphen in `[\w-.]`.
+fn translated(mut rest: &str) -> String {
+    let mut result = String::new();
+    while let Some((before, after)) = rest.split_once('\\')
+        && let Some(letter) = after.chars().next()
+    {
+        result += before;
+        rest = &after[letter.len_utf8()..];
+        match (letter, CLASSES.iter().find(|(name, _)| rest.starts_with(name))) {
+            ('p' | 'P', Some((name, class))) => {
+                result.extend([if letter == 'p' { "[" } else { "[^" }, class, "]"]);
+                rest = &rest[name.len()..];
+            }
+            ('d' | 's' | 'w' | 'D' | 'S' | 'W', _) if rest.starts_with('-') => {
+                result.extend(['\\', letter, '\\'])
+            }
+            _ => result.extend(['\\', letter]),
+        }
+    }
+    result + rest
+}
