@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use milena_machine::exponential_backoff;
 use milena_runtime::{BoxFuture, Lane, Runtime, Shared, Signal, Task};
 use milena_security::sasl::{ClientError, KeySet, KeySetSettings, KeySource, SettingsError};
 use milena_types::Instant;
@@ -24,14 +25,18 @@ pub async fn load_key_set(
 ) -> Result<Arc<dyn KeySource>, SettingsError> {
     let location = Location::new(runtime, &settings.endpoint, None)?;
     let wrong = |reason| SettingsError(format!("{}: {reason}", settings.endpoint.key));
-    let (deadline, mut pause) = (runtime.clock.now().after(settings.max_backoff), settings.backoff);
+
+    let deadline = runtime.clock.now().after(settings.max_backoff);
     let is_web = matches!(location, Location::Web(_));
+    let mut failures = 0;
     let keys = loop {
+        // No maximum: a pause that would pass the deadline ends the attempts.
+        let pause = exponential_backoff(settings.backoff, Duration::MAX, failures);
         match load(&location).await {
             Ok(keys) => break keys,
             Err(error) if is_web && error.is_retriable() && runtime.clock.now().after(pause) < deadline => {
                 runtime.sleep(pause).await;
-                pause = pause.saturating_mul(2);
+                failures = failures.saturating_add(1);
             }
             Err(error) => return Err(wrong(error.to_string())),
         }
@@ -72,22 +77,27 @@ struct State {
 impl Loader {
     async fn run(self: Arc<Loader>) {
         let KeySetSettings { refresh, backoff, max_backoff, .. } = self.settings;
-        let mut retry: Option<Duration> = None;
+        let mut failures: u32 = 0;
         loop {
+            let pause = match failures {
+                0 => refresh,
+                _ => exponential_backoff(backoff, max_backoff, failures - 1),
+            };
             let wanted = self.changed.until(|| self.state.with_now(|state| state.served < state.requested));
             // either the time is up or a login waits
-            let _ = self.runtime.timeout(retry.unwrap_or(refresh), wanted).await;
+            let _ = self.runtime.timeout(pause, wanted).await;
+
             let requested = self.state.with_now(|state| state.requested);
             match load(&self.location).await {
                 Ok(keys) => {
-                    retry = None;
+                    failures = 0;
                     self.replace(keys);
                 }
                 Err(error) => {
-                    if retry.is_none() {
+                    if failures == 0 {
                         tracing::warn!(%error, "the key set cannot be loaded; its last keys stay in use");
                     }
-                    retry = Some(retry.map_or(backoff, |pause| pause.saturating_mul(2)).min(max_backoff));
+                    failures = failures.saturating_add(1);
                 }
             }
             self.state.with_now(|state| state.served = requested);

@@ -7,10 +7,7 @@ use milena_http::{Response, header};
 use milena_runtime::Runtime;
 use milena_security::sasl::{ClientError, Endpoint, SettingsError};
 
-use crate::provider::{Provider, Resource};
-
-/// The largest key set, token file or answer of a token endpoint.
-pub(crate) const MAX_BYTES: usize = 1 << 20;
+use crate::provider::{MAX_BYTES, Provider, Resource};
 
 pub(crate) enum Location {
     File(Runtime, String),

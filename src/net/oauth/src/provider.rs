@@ -14,8 +14,9 @@ use milena_tls::TlsConnector;
 use serde_json::Value;
 
 use crate::address::Address;
-use crate::location::MAX_BYTES;
 
+/// The largest key set, token file or answer of a token endpoint.
+pub(crate) const MAX_BYTES: usize = 1 << 20;
 /// The most requests for one answer, with all redirects, as in Java.
 const MAX_REQUESTS: usize = 20;
 /// The characters of an OAuth error code that a message repeats.

@@ -14,7 +14,7 @@ use milena_runtime::{BoxFuture, ReadHalf, Runtime, WriteHalf};
 use milena_types::Instant;
 
 use crate::admission::{Admission, admit};
-use crate::authentication::{Session, Verdict};
+use crate::authentication::{Established, Session, Verdict};
 use crate::limits::Latch;
 use crate::open_connections::{Idle, OpenConnection};
 use crate::outbox::Outbox;
@@ -74,15 +74,6 @@ impl fmt::Display for End {
             End::Stopped => f.write_str("the server is stopping"),
         }
     }
-}
-
-/// A connection whose client has authenticated, or need not.
-pub(crate) struct Established {
-    pub(crate) read: Box<dyn ReadHalf>,
-    pub(crate) write: Box<dyn WriteHalf>,
-    pub(crate) info: Arc<ConnectionInfo>,
-    /// `None` if the authentication never expires.
-    pub(crate) session: Option<Session>,
 }
 
 /// Serves one connection until it ends.

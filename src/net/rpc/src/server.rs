@@ -10,8 +10,8 @@ use milena_runtime::{Connection, Listener, Runtime, Task};
 use milena_security::Identity;
 use milena_types::Instant;
 
-use crate::authentication::Authenticator;
-use crate::connection::{self, End, Established};
+use crate::authentication::{Authenticator, Established};
+use crate::connection::{self, End};
 use crate::limits::Latch;
 use crate::log_limiter::LogLimiter;
 use crate::open_connections::{ConnectionId, OpenConnection, Scope};

@@ -10,8 +10,8 @@ use x509_parser::extensions::{GeneralName, ParsedExtension};
 use x509_parser::public_key::PublicKey;
 use x509_parser::x509::X509Version;
 
+use crate::algorithms::KeyKind;
 use crate::names::{self, CanonicalName, HostName};
-use crate::signature::KeyKind;
 use crate::{TlsError, der};
 
 /// The side of a connection that shows a certificate.

@@ -8,7 +8,6 @@ use rustls::pki_types::UnixTime;
 use crate::certificate::{Certificate, Purpose};
 use crate::name_constraints::{self, NameConstraints};
 use crate::signature::{self, SignatureError};
-use crate::trust::Source;
 use crate::{TlsError, names, policies};
 
 /// The most signatures that one search checks. The other side chooses the certificates, and could make them sign
@@ -16,6 +15,15 @@ use crate::{TlsError, names, policies};
 const SIGNATURES_MAX: usize = 100;
 /// The most comparisons of a name with a constraint in one search.
 const COMPARISONS_MAX: usize = 250_000;
+
+/// Who chose the trusted certificates.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Source {
+    /// The user, with `ssl.truststore.*`.
+    Settings,
+    /// The operating system. Its CAs serve the public, so stricter rules hold below them.
+    System,
+}
 
 /// A depth-first search. A certificate may have several issuers: a CA that was renewed, or signed by two roots.
 pub(crate) struct Search<'a> {

@@ -18,10 +18,11 @@ use rustls::version::{TLS12, TLS13};
 use rustls::{ClientConfig, ServerConfig, SupportedCipherSuite, SupportedProtocolVersion};
 
 use crate::certificate::Purpose;
+use crate::chain::Source;
 use crate::files::Contents;
 use crate::keys::ClientKeys;
 use crate::stores::Store;
-use crate::trust::{Source, Trust};
+use crate::trust::Trust;
 use crate::verifier::{OfClients, OfServers};
 use crate::{TlsError, keys};
 

@@ -7,6 +7,7 @@
 //! The sending half of an encrypted connection buffers: **call `flush` after the last write of a message**.
 
 mod acceptor;
+mod algorithms;
 mod certificate;
 mod chain;
 mod configs;

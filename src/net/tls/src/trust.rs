@@ -7,23 +7,14 @@ use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
 use rustls::pki_types::{CertificateDer, UnixTime};
 
 use crate::TlsError;
+use crate::algorithms::KeyKind;
 use crate::certificate::{Certificate, Purpose};
-use crate::chain::Search;
+use crate::chain::{Search, Source};
 use crate::name_constraints::{Name, NameConstraints};
 use crate::names::CanonicalName;
-use crate::signature::KeyKind;
 
 /// The most certificates that the other side may send beside its own.
 const INTERMEDIATES_MAX: usize = 10;
-
-/// Who chose the trusted certificates.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Source {
-    /// The user, with `ssl.truststore.*`.
-    Settings,
-    /// The operating system. Its CAs serve the public, so stricter rules hold below them.
-    System,
-}
 
 /// The certificates of a trust store.
 #[derive(Debug)]

@@ -50,6 +50,10 @@ pub(crate) fn zstd_level(level: Option<i32>) -> i32 {
 /// reader would need the same window.
 const ZSTD_WINDOW_LOG: u32 = 21;
 
+/// The largest accepted zstd window, as a power of two. It is the largest that zstd writes, and the limit of
+/// Kafka's reader. Memory is used only for bytes that are really decompressed.
+const ZSTD_WINDOW_LOG_MAX: u32 = 27;
+
 /// A zstd context that has grown beyond this size is dropped after the batch.
 const ZSTD_CONTEXT_KEPT_MAX: usize = 4 * 1024 * 1024;
 
@@ -199,7 +203,7 @@ impl Reading {
         let context = self.zstd.get_or_insert_with(|| {
             let mut context = zstd_safe::DCtx::create();
             context
-                .set_parameter(zstd_safe::DParameter::WindowLogMax(crate::decompress::ZSTD_WINDOW_LOG_MAX))
+                .set_parameter(zstd_safe::DParameter::WindowLogMax(ZSTD_WINDOW_LOG_MAX))
                 .expect("the limit is one that zstd knows");
             context
         });

@@ -19,9 +19,8 @@ pub(crate) const HEADERS_MAX: usize = 4 * 1024 * 1024;
 
 const _: () = assert!(HEADERS_MAX * size_of::<Header>() <= DECOMPRESSED_MAX);
 
-/// The largest accepted zstd window, as a power of two. It is the largest that zstd writes, and the limit of
-/// Kafka's reader. Memory is used only for bytes that are really decompressed.
-pub(crate) const ZSTD_WINDOW_LOG_MAX: u32 = 27;
+/// The buffer size for decompression.
+pub(crate) const WINDOW: usize = 64 * 1024;
 
 /// The buffer for a whole payload grows in these steps, so that it follows the decompressed bytes and not the
 /// size claimed by a header.

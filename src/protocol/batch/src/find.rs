@@ -4,8 +4,8 @@
 
 use milena_types::{Offset, Timestamp};
 
-use crate::decompress::Stream;
-use crate::validate::{WINDOW, timestamp_of};
+use crate::decompress::{Stream, WINDOW};
+use crate::validate::timestamp_of;
 use crate::walk::{Closeness, InPlace, OUTSIDE, Source, Streamed, skim};
 use crate::{Batch, BatchError, Codecs, Compression, HEADER_LEN, Limits, Record, StoredBatch};
 

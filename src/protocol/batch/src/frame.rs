@@ -3,11 +3,9 @@
 
 use milena_probe::always;
 
+use crate::header::MAGIC_AT;
 use crate::legacy::MESSAGE_LEN_MIN;
 use crate::{BatchError, MAGIC, PREFIX};
-
-/// The position of the magic byte in every format.
-pub(crate) const MAGIC_AT: usize = 16;
 
 /// The first batch in some bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -12,6 +12,8 @@ pub const HEADER_LEN: usize = 61;
 /// The magic byte of format v2.
 pub const MAGIC: i8 = 2;
 
+/// The position of the magic byte in every format.
+pub(crate) const MAGIC_AT: usize = 16;
 /// The position of the CRC.
 pub(crate) const CRC_AT: usize = 17;
 /// The start of the bytes that the CRC covers. Base offset, length, leader epoch, magic and the CRC itself

@@ -8,7 +8,7 @@ use milena_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Tim
 
 use crate::crc::crc32_ieee;
 use crate::decompress::decompress_lz4_of_v0;
-use crate::frame::MAGIC_AT;
+use crate::header::MAGIC_AT;
 use crate::{
     Attributes, Batch, BatchError, BatchHeader, Codecs, Compression, HEADER_LEN, Limits, MAGIC, PREFIX,
     Record, TimestampType,

@@ -11,7 +11,7 @@ use milena_probe::always;
 use crate::compression::{
     Codecs, INTO_MEMORY, Writing, gzip_level, java_lz4_frame, lz4_high_level, zstd_level,
 };
-use crate::decompress::{Stream, read_full};
+use crate::decompress::{Stream, WINDOW, read_full};
 use crate::{Batch, BatchError, BatchHeader, Compression, HEADER_LEN, lz4_high, snappy};
 
 /// How a topic stores its batches.
@@ -135,7 +135,7 @@ pub(crate) fn recompress(
     let limit = usize::try_from(size).expect("the size was measured in memory");
     let mut written = 0;
     let payload = &batch.bytes[HEADER_LEN..];
-    window.resize(crate::validate::WINDOW, 0);
+    window.resize(WINDOW, 0);
     let mut stream = Stream::open(reading, source, payload, limit)?;
     loop {
         let filled = read_full(&mut stream, window, source, limit)?;
@@ -158,7 +158,7 @@ pub fn compress_as(target: StoredAs, input: &[u8], out: &mut Vec<u8>) {
     let bounded = Bounded { bytes: std::mem::take(out), max: usize::MAX };
     let mut writing = Writing::default();
     let mut sink = Sink::open(&mut writing, target, input.len() as u64, bounded).expect(INTO_MEMORY);
-    for part in input.chunks(crate::validate::WINDOW) {
+    for part in input.chunks(WINDOW) {
         sink.write(part).expect(INTO_MEMORY);
     }
     *out = sink.finish().expect(INTO_MEMORY);

@@ -19,7 +19,7 @@ use milena_probe::{always, sometimes};
 use milena_types::Timestamp;
 
 use crate::compression::Codecs;
-use crate::decompress::{DECOMPRESSED_MAX, Stream};
+use crate::decompress::{DECOMPRESSED_MAX, Stream, WINDOW};
 use crate::header::CRC_COVERS_FROM;
 use crate::recompress::{StoredAs, recompress};
 use crate::walk::{Closeness, InPlace, Skimmed, Source, Streamed, skim};
@@ -27,9 +27,6 @@ use crate::{
     Attributes, Batch, BatchError, BatchHeader, Compression, HEADER_LEN, MAGIC, PREFIX, RecordReason,
     RefusedRecords, TimestampType, next_frame,
 };
-
-/// The buffer size for decompression.
-pub(crate) const WINDOW: usize = 64 * 1024;
 
 /// The rules for a produced batch, from the topic, the broker and the request version.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::network::{self, Network};
-use crate::server::{int, size};
-use crate::{Settings, Value};
+use crate::network::Network;
+use crate::settings::{int, size};
+use crate::{Settings, Value, keys};
 
 /// The values of `max.connections` and the keys related to it.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -46,7 +46,7 @@ impl ConnectionsConfig {
             listener_rate: BTreeMap::new(),
         };
         for (name, text, origin) in settings.of_listeners() {
-            let Some((listener, key)) = network::split_listener_key(name) else { continue };
+            let Some((listener, key)) = keys::split_listener_key(name) else { continue };
             if !key.name().starts_with("max.") {
                 continue;
             }

@@ -6,8 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::dynamic::{Dynamic, set_while_running};
 use crate::key::{Key, Kind};
-use crate::keys::{group_key, group_keys};
-use crate::network::listener_key;
+use crate::keys::{group_key, group_keys, listener_key};
 use crate::value::Value;
 use crate::{Settings, broker_key, broker_keys, dynamic_key, own_keys, topic_key, topic_keys};
 

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use crate::key::Key;
-use crate::security::is_dynamic;
-use crate::stored::readable;
+use crate::keys::is_dynamic;
+use crate::readable::readable;
 use crate::value::Value;
 use crate::{InvalidConfig, Settings, TopicConfig, broker_key, dynamic_key};
 

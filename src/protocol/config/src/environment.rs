@@ -3,7 +3,9 @@
 //! names too, so a variable without a matching key only causes a warning, unless it asks for protection.
 
 pub(crate) mod bitnami;
+pub(crate) mod first_start;
 pub(crate) mod java_options;
+pub(crate) mod layers;
 mod variables;
 
 use std::collections::BTreeMap;
@@ -11,7 +13,8 @@ use std::collections::BTreeMap;
 pub(crate) use variables::Variables;
 
 use crate::key::{Key, Kind};
-use crate::network::{self, Network};
+use crate::network::Network;
+use crate::providers::{SECRETS, password_in_file};
 use crate::security::MECHANISMS;
 use crate::value::Value;
 use crate::{Origin, Setting, broker_key, keys};
@@ -42,9 +45,7 @@ const ALSO_OF_CLIENTS: [&str; 6] = [
     "socket.connection.",
 ];
 
-/// The directory in which the images look for stores and for files with their passwords.
-pub(crate) const SECRETS: &str = "/etc/kafka/secrets";
-/// The stores for which `KAFKA_…_FILENAME` names a file in that directory.
+/// The stores for which `KAFKA_…_FILENAME` names a file in [`SECRETS`].
 const STORES: [&str; 2] = ["ssl.keystore", "ssl.truststore"];
 
 const CLIENT_AUTH: &str = "ssl.client.auth";
@@ -116,7 +117,7 @@ impl EnvironmentSettings {
             if password_in_file(&setting.key).is_some() {
                 return !network.uses_tls();
             }
-            let Some(key) = broker_key(&setting.key).or_else(|| network::listener_key(&setting.key)) else {
+            let Some(key) = broker_key(&setting.key).or_else(|| keys::listener_key(&setting.key)) else {
                 return false;
             };
             let asks_for_certificates = key.name() == CLIENT_AUTH && !is_off(&setting.value);
@@ -174,7 +175,7 @@ fn erases_protection(later: &Setting, earlier: &Setting) -> bool {
 /// The key `name` with the separators of the listener and mechanism that it spells. In a variable's name, `SASL_SSL`
 /// and `SCRAM_SHA_256` become words with dots. `None` if it spells none of the node's listeners, or several.
 fn key_with_real_listener(name: &str, network: &Network) -> Option<String> {
-    let (scope, key) = network::split_listener_key(name)?;
+    let (scope, key) = keys::split_listener_key(name)?;
     let letters = |text: &str| text.replace(['.', '_', '-'], "");
 
     let mut scopes = Vec::new();
@@ -188,12 +189,6 @@ fn key_with_real_listener(name: &str, network: &Network) -> Option<String> {
         [real] => Some(format!("listener.name.{real}.{}", key.name())),
         _ => None,
     }
-}
-
-/// The password key for a key such as `ssl.key.credentials`, whose value names a file in [`SECRETS`].
-pub(crate) fn password_in_file(key: &str) -> Option<String> {
-    let subject = key.strip_suffix(".credentials")?;
-    (subject == "ssl.key" || STORES.contains(&subject)).then(|| format!("{subject}.password"))
 }
 
 /// The directories of a node, as they are written in its settings.
@@ -224,20 +219,9 @@ pub fn directories_of(settings: &[Setting]) -> ConfiguredDirectories {
     ConfiguredDirectories { all, metadata, variable: variable.map(str::to_owned) }
 }
 
-impl Origin {
-    /// The environment variable that the value comes from, if any.
-    pub fn variable(&self) -> Option<&str> {
-        match self {
-            Origin::Environment(variable) => Some(variable),
-            Origin::Provided { origin, .. } => origin.variable(),
-            _ => None,
-        }
-    }
-}
-
 /// Whether a variable for `key` is meant for this broker. If it is, an invalid value stops the start.
 fn is_of_broker(key: &str, value: &str) -> bool {
-    let Some(known) = broker_key(key).or_else(|| network::listener_key(key)) else {
+    let Some(known) = broker_key(key).or_else(|| keys::listener_key(key)) else {
         return keys::is_open(key);
     };
     if is_valid(known, value) {

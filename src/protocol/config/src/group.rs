@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::keys::group_key;
-use crate::server::long;
+use crate::settings::long;
 use crate::{Settings, Value, broker_key};
 
 /// The settings in effect for a group, for each type that it can have.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use milena_batch::Compression;
 
 use crate::Settings;
-use crate::server::{int, long};
+use crate::settings::{int, long};
 
 const REPLICATION_FACTOR: &str = "offsets.topic.replication.factor";
 

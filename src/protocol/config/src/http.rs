@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use crate::security::http_tls;
-use crate::server::{millis, size};
+use crate::settings::{millis, size};
 use crate::{ConfigError, Endpoint, InvalidConfig, Settings, TlsSettings};
 
 /// `http.listeners` and `milena.http.*`.

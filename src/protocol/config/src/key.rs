@@ -1,7 +1,5 @@
 //! The description of a configuration key. Values are parsed in `value.rs`.
 
-use crate::keys::effect_on_topics;
-
 /// The type of a key's value, as DescribeConfigs names it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Kind {
@@ -193,20 +191,6 @@ impl Key {
     /// Whether Kafka omits the key from its documentation and from DescribeConfigs.
     pub const fn is_internal(&self) -> bool {
         self.internal
-    }
-
-    /// Whether the key has an effect in Milena, itself or as the default of a topic key.
-    pub fn has_effect(&self) -> bool {
-        self.effect().is_some()
-    }
-
-    /// The documentation of the key.
-    pub fn documentation(&self) -> &'static str {
-        self.effect().unwrap_or("A key of Kafka 4.4 that has no effect in Milena yet.")
-    }
-
-    fn effect(&self) -> Option<&'static str> {
-        self.effect.or_else(|| effect_on_topics(self.name))
     }
 
     /// The documentation of the key itself, not of a topic key whose default it sets.

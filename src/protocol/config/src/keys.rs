@@ -24,6 +24,16 @@ const BROKER: [&[Key]; 7] =
 /// follows.
 const OPEN_PREFIXES: [&str; 4] = ["listener.name.", "config.providers.", "rlmm.config.", "rsm.config."];
 
+/// The prefix of settings for one listener. The listener's name follows in lower case.
+const LISTENER_PREFIX: &str = "listener.name.";
+/// The keys that can be set for one listener, beside `ssl.*` and `sasl.*`.
+const LISTENER_KEYS: [&str; 4] = [
+    "connections.max.reauth.ms",
+    "max.connection.creation.rate",
+    "max.connections",
+    "principal.builder.class",
+];
+
 /// All broker keys of Kafka 4.4.0, with internal ones, in no particular order.
 pub fn broker_keys() -> impl Iterator<Item = &'static Key> {
     BROKER.into_iter().flatten()
@@ -51,7 +61,7 @@ pub fn security_keys() -> impl Iterator<Item = &'static Key> {
 
 /// The security key that `name` sets, with or without the prefix of a listener.
 pub(crate) fn security_key(name: &str) -> Option<&'static Key> {
-    let name = crate::network::listener_key(name).map_or(name, |key| key.name());
+    let name = listener_key(name).map_or(name, |key| key.name());
     security_keys().find(|key| key.name() == name)
 }
 
@@ -60,14 +70,34 @@ pub fn broker_key(name: &str) -> Option<&'static Key> {
     BROKER.into_iter().chain([own::KEYS]).find_map(|keys| find(keys, name))
 }
 
+/// The key of a setting `listener.name.NAME.KEY`, if it can be set for one listener.
+pub(crate) fn listener_key(name: &str) -> Option<&'static Key> {
+    split_listener_key(name).map(|(_, key)| key)
+}
+
+/// The listener in such a setting, in lower case and perhaps followed by a mechanism, and the key.
+pub(crate) fn split_listener_key(name: &str) -> Option<(&str, &'static Key)> {
+    let rest = name.strip_prefix(LISTENER_PREFIX)?;
+    let is_of_listeners =
+        |key: &str| key.starts_with("ssl.") || key.starts_with("sasl.") || LISTENER_KEYS.contains(&key);
+    let splits = rest.match_indices('.').map(|(dot, _)| (&rest[..dot], &rest[dot + 1..]));
+    splits.filter(|(_, key)| is_of_listeners(key)).find_map(|(scope, key)| Some((scope, broker_key(key)?)))
+}
+
 /// The key `name`, if it can be changed while a broker runs (KIP-226): a default of topics, a replication
 /// quota, `cordoned.log.dirs`, or a key or trust store with the prefix of a listener.
 pub fn dynamic_key(name: &str) -> Option<&'static Key> {
     let is_inherited =
         || topic_keys().any(|key| key.broker_synonyms().first().is_some_and(|(first, _)| *first == name));
     let is_taken = || name == "cordoned.log.dirs" || is_inherited();
-    let is_store = || crate::network::listener_key(name).filter(|key| crate::security::is_dynamic(key));
+    let is_store = || listener_key(name).filter(|key| is_dynamic(key));
     find(dynamic::KEYS, name).or_else(|| broker_key(name).filter(|_| is_taken())).or_else(is_store)
+}
+
+/// Whether `key` can be changed for a listener while the broker runs.
+pub(crate) fn is_dynamic(key: &Key) -> bool {
+    let name = key.name();
+    name == "ssl.key.password" || name.starts_with("ssl.keystore.") || name.starts_with("ssl.truststore.")
 }
 
 /// The keys that can only be set dynamically, in order of names.
@@ -101,8 +131,24 @@ pub(crate) fn is_removed(name: &str) -> bool {
         || removed::PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }
 
+impl Key {
+    /// Whether the key has an effect in Milena, itself or as the default of a topic key.
+    pub fn has_effect(&self) -> bool {
+        self.effect().is_some()
+    }
+
+    /// The documentation of the key.
+    pub fn documentation(&self) -> &'static str {
+        self.effect().unwrap_or("A key of Kafka 4.4 that has no effect in Milena yet.")
+    }
+
+    fn effect(&self) -> Option<&'static str> {
+        self.own_effect().or_else(|| effect_on_topics(self.name()))
+    }
+}
+
 /// The documentation of the topic key whose default the broker key `name` sets, if it has an effect.
-pub(crate) fn effect_on_topics(name: &str) -> Option<&'static str> {
+fn effect_on_topics(name: &str) -> Option<&'static str> {
     let inherits = |key: &&Key| key.broker_synonyms().iter().any(|(broker, _)| *broker == name);
     topic_keys().filter(inherits).find_map(Key::own_effect)
 }

@@ -3,32 +3,8 @@
 
 use std::net::IpAddr;
 
-use crate::server::Roles;
-use crate::{ConfigError, Endpoint, Key, Listener, QuorumConfig, SecurityProtocol, Settings, broker_key};
-
-/// The prefix of settings for one listener. The listener's name follows in lower case.
-const LISTENER_PREFIX: &str = "listener.name.";
-/// The keys that can be set for one listener, beside `ssl.*` and `sasl.*`.
-const LISTENER_KEYS: [&str; 4] = [
-    "connections.max.reauth.ms",
-    "max.connection.creation.rate",
-    "max.connections",
-    "principal.builder.class",
-];
-
-/// The key of a setting `listener.name.NAME.KEY`, if it can be set for one listener.
-pub(crate) fn listener_key(name: &str) -> Option<&'static Key> {
-    split_listener_key(name).map(|(_, key)| key)
-}
-
-/// The listener in such a setting, in lower case and perhaps followed by a mechanism, and the key.
-pub(crate) fn split_listener_key(name: &str) -> Option<(&str, &'static Key)> {
-    let rest = name.strip_prefix(LISTENER_PREFIX)?;
-    let is_of_listeners =
-        |key: &str| key.starts_with("ssl.") || key.starts_with("sasl.") || LISTENER_KEYS.contains(&key);
-    let splits = rest.match_indices('.').map(|(dot, _)| (&rest[..dot], &rest[dot + 1..]));
-    splits.filter(|(_, key)| is_of_listeners(key)).find_map(|(scope, key)| Some((scope, broker_key(key)?)))
-}
+use crate::roles::Roles;
+use crate::{ConfigError, Endpoint, Listener, SecurityProtocol, Settings};
 
 /// The listeners of a node.
 pub(crate) struct Network {
@@ -129,17 +105,18 @@ impl Network {
     pub(crate) fn advertise_wildcards(
         &mut self,
         settings: &Settings,
-        quorum: &QuorumConfig,
+        quorum_servers: &[Endpoint],
+        is_only_voter: bool,
         warnings: &mut Vec<String>,
     ) -> Result<(), ConfigError> {
-        let is_local = quorum.servers().iter().all(|server| is_loopback(&server.host));
+        let is_local = quorum_servers.iter().all(|server| is_loopback(&server.host));
         let brokers = self.advertised.iter_mut().map(|listener| (listener, true));
         let controllers = self.controllers.iter_mut().map(|listener| (listener, false));
         for (listener, is_broker) in brokers.chain(controllers) {
             if !is_wildcard(&listener.endpoint.host) {
                 continue;
             }
-            if !quorum.is_own {
+            if !is_only_voter {
                 let reason = format!(
                     "{listener} is not an address that other nodes can connect to: set advertised.listeners to the name under \
                      which they reach this one"

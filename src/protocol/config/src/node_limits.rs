@@ -2,7 +2,7 @@
 //! `KafkaConfig` and the classes that it creates make the same checks. The messages are Kafka's, since
 //! AlterConfigs returns them.
 
-use crate::server::{int, long};
+use crate::settings::{int, long};
 use crate::{ConfigError, InvalidConfig, Origin, Settings, topic_key};
 
 /// A violated rule.

@@ -4,11 +4,13 @@
 
 use milena_text::pattern::Pattern;
 
-use crate::environment::{SECRETS, password_in_file};
-use crate::network::listener_key;
+use crate::keys::listener_key;
 use crate::{ConfigError, Origin, Setting, broker_key, read_properties};
 
 const PROVIDERS: &str = "config.providers";
+
+/// The directory in which the images look for stores and for files with their passwords.
+pub(crate) const SECRETS: &str = "/etc/kafka/secrets";
 
 /// The sources that providers read from.
 pub trait ConfigSources {
@@ -279,6 +281,12 @@ impl Kind {
             }
         }
     }
+}
+
+/// The password key for a key such as `ssl.key.credentials`, whose value names a file in [`SECRETS`].
+pub(crate) fn password_in_file(key: &str) -> Option<String> {
+    let subject = key.strip_suffix(".credentials")?;
+    (subject == "ssl.key" || STORES.contains(&subject)).then(|| format!("{subject}.password"))
 }
 
 #[cfg(test)]

@@ -7,7 +7,8 @@ use std::time::Duration;
 use milena_types::NodeId;
 
 use crate::network::Network;
-use crate::server::{Roles, flag, int, long, size};
+use crate::roles::Roles;
+use crate::settings::{flag, int, long, size};
 use crate::{ConfigError, Endpoint, Settings, Voter};
 
 const VOTERS: &str = "controller.quorum.voters";

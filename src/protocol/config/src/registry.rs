@@ -1,9 +1,9 @@
-//! The settings of the Schema Registry and of schema id validation.
+//! The settings of the Schema Registry.
 
 use milena_types::TopicName;
 
-use crate::server::int;
-use crate::{ConfigError, Settings, Value};
+use crate::settings::int;
+use crate::{ConfigError, Settings};
 
 /// `milena.registry.*`.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -27,33 +27,5 @@ impl RegistryConfig {
             replication_factor: settings.get(FACTOR).map(|_| int(settings, FACTOR) as i16),
             compatibility_level: text("milena.registry.compatibility.level").to_ascii_uppercase(),
         })
-    }
-}
-
-/// The class names of the strategies, in the order of [`SubjectStrategy`].
-pub(crate) const STRATEGIES: [&str; 3] = [
-    "io.confluent.kafka.serializers.subject.TopicNameStrategy",
-    "io.confluent.kafka.serializers.subject.RecordNameStrategy",
-    "io.confluent.kafka.serializers.subject.TopicRecordNameStrategy",
-];
-
-/// How producers name the subjects of a topic.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum SubjectStrategy {
-    /// `TOPIC-key` and `TOPIC-value`.
-    Topic,
-    /// The full name of the record type.
-    Record,
-    /// `TOPIC-`, then the full name of the record type.
-    TopicRecord,
-}
-
-impl SubjectStrategy {
-    pub(crate) fn of(value: &Value) -> SubjectStrategy {
-        match value.text() {
-            Some(name) if name == STRATEGIES[1] => SubjectStrategy::Record,
-            Some(name) if name == STRATEGIES[2] => SubjectStrategy::TopicRecord,
-            _ => SubjectStrategy::Topic,
-        }
     }
 }

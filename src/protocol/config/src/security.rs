@@ -17,13 +17,13 @@ pub use listener::ListenerSecuritySettings;
 pub use sasl::SaslSettings;
 pub(crate) use sasl::{MECHANISMS, mechanism};
 pub use secret::Secret;
+pub(crate) use tls::http_tls;
 pub use tls::{ClientAuth, TlsSettings};
-pub(crate) use tls::{http_tls, is_dynamic};
 
 use self::listener::OfListener;
 use self::source::Source;
 use crate::network::Network;
-use crate::server::{flag, int, millis, size};
+use crate::settings::{flag, int, millis, size};
 use crate::{ConfigError, SecurityProtocol, Settings};
 
 const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";

@@ -9,20 +9,13 @@ use milena_types::NodeId;
 use crate::keys::RACK_SELECTOR;
 use crate::network::Network;
 use crate::node_limits::check_node;
+use crate::roles::{Roles, roles};
+use crate::settings::{flag, int, long, millis, size};
 use crate::{
     ConfigError, ConnectionsConfig, GroupsConfig, HttpConfig, InvalidConfig, Listener, Origin, QuorumConfig,
     RegistryConfig, ReplicationConfig, SecurityConfig, Setting, Settings, TopicConfig, TransactionsConfig,
     groups, transactions,
 };
-
-/// The roles of a node.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Roles {
-    /// It stores partitions and serves clients.
-    pub broker: bool,
-    /// It is part of the metadata quorum.
-    pub controller: bool,
-}
 
 /// A node's configuration.
 #[derive(Clone, PartialEq, Debug)]
@@ -204,7 +197,7 @@ impl ServerConfig {
             groups::adapt_to_single_node(&mut settings);
             transactions::adapt_to_single_node(&mut settings);
         }
-        network.advertise_wildcards(&settings, &quorum, &mut warnings)?;
+        network.advertise_wildcards(&settings, &quorum.servers(), quorum.is_own, &mut warnings)?;
         check_early_start(&settings, &network)?;
         let connections = ConnectionsConfig::new(&settings, &network, &mut warnings);
         let security = SecurityConfig::new(&settings, &network, &mut warnings)?;
@@ -289,12 +282,6 @@ impl ServerConfig {
     }
 }
 
-pub(crate) fn roles(settings: &Settings) -> Roles {
-    let value = settings.value("process.roles");
-    let has = |role: &str| value.list().iter().any(|item| item == role);
-    Roles { broker: has("broker"), controller: has("controller") }
-}
-
 fn log_dirs(settings: &Settings) -> Vec<String> {
     let key = match settings.origin("log.dirs") {
         Origin::Default => "log.dir",
@@ -350,26 +337,6 @@ fn metadata_log_dir(settings: &Settings, log_dirs: &[String]) -> String {
 
 fn connections_max_idle(settings: &Settings) -> Option<Duration> {
     u64::try_from(long(settings, "connections.max.idle.ms")).ok().map(Duration::from_millis)
-}
-
-pub(crate) fn long(settings: &Settings, key: &str) -> i64 {
-    settings.value(key).number().expect("a key with a numeric type and default")
-}
-
-pub(crate) fn int(settings: &Settings, key: &str) -> i32 {
-    i32::try_from(long(settings, key)).expect("a 32-bit type")
-}
-
-pub(crate) fn size(settings: &Settings, key: &str) -> usize {
-    usize::try_from(long(settings, key)).expect("a key that is at least 0")
-}
-
-pub(crate) fn flag(settings: &Settings, key: &str) -> bool {
-    settings.value(key).boolean().expect("a key with a boolean type and default")
-}
-
-pub(crate) fn millis(settings: &Settings, key: &str) -> Duration {
-    Duration::from_millis(size(settings, key) as u64)
 }
 
 /// A duration that must not be zero.

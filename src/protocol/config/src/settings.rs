@@ -3,51 +3,13 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::Arc;
+use std::time::Duration;
 
 use crate::key::{Key, Kind};
+use crate::keys::listener_key;
+use crate::origin::Origin;
 use crate::value::Value;
-use crate::{ConfigError, InvalidConfig, broker_key, network, unknown_keys};
-
-/// The source of a setting.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Origin {
-    /// A line of a properties file.
-    File {
-        /// The name of the file.
-        name: Arc<str>,
-        /// The first line of the setting, from 1.
-        line: usize,
-    },
-    /// The environment variable of this name.
-    Environment(Arc<str>),
-    /// `--set` on the command line.
-    CommandLine,
-    /// A value from a configuration provider. It may be a secret, so messages do not contain it.
-    Provided {
-        /// Where it was set.
-        origin: Box<Origin>,
-        /// The value as written, with its variable.
-        written: Arc<str>,
-    },
-    /// Dynamic configuration of the cluster.
-    Cluster,
-    /// The default.
-    Default,
-}
-
-impl fmt::Display for Origin {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Origin::File { name, line } => write!(f, "{name} line {line}"),
-            Origin::Environment(variable) => f.write_str(variable),
-            Origin::CommandLine => f.write_str("--set"),
-            Origin::Provided { origin, .. } => origin.fmt(f),
-            Origin::Cluster => f.write_str("altered configuration"),
-            Origin::Default => f.write_str("default"),
-        }
-    }
-}
+use crate::{ConfigError, InvalidConfig, broker_key, unknown_keys};
 
 /// A key and its value as written.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -103,7 +65,7 @@ impl Settings {
 
     fn take(&mut self, setting: Setting, warnings: &mut Vec<String>) -> Result<(), ConfigError> {
         let Setting { key: name, value, origin } = setting;
-        let of_listener = network::listener_key(&name);
+        let of_listener = listener_key(&name);
         let Some(key) = of_listener.or_else(|| broker_key(&name)) else {
             // settings of configuration providers were already used
             if !name.starts_with("config.providers.") {
@@ -200,14 +162,24 @@ impl Settings {
     }
 }
 
-impl Origin {
-    fn is_file(&self) -> bool {
-        match self {
-            Origin::File { .. } => true,
-            Origin::Provided { origin, .. } => origin.is_file(),
-            _ => false,
-        }
-    }
+pub(crate) fn long(settings: &Settings, key: &str) -> i64 {
+    settings.value(key).number().expect("a key with a numeric type and default")
+}
+
+pub(crate) fn int(settings: &Settings, key: &str) -> i32 {
+    i32::try_from(long(settings, key)).expect("a 32-bit type")
+}
+
+pub(crate) fn size(settings: &Settings, key: &str) -> usize {
+    usize::try_from(long(settings, key)).expect("a key that is at least 0")
+}
+
+pub(crate) fn flag(settings: &Settings, key: &str) -> bool {
+    settings.value(key).boolean().expect("a key with a boolean type and default")
+}
+
+pub(crate) fn millis(settings: &Settings, key: &str) -> Duration {
+    Duration::from_millis(size(settings, key) as u64)
 }
 
 /// An error for `value` from `origin`.
@@ -230,7 +202,7 @@ pub(crate) fn hide_provided(origin: &Origin, value: &str, invalid: InvalidConfig
 /// Whether the value of the broker key `name` must be hidden: it is a password, or the key is unknown and may be
 /// one.
 pub fn is_secret(name: &str) -> bool {
-    let key = broker_key(name).or_else(|| network::listener_key(name)).or_else(|| crate::dynamic_key(name));
+    let key = broker_key(name).or_else(|| listener_key(name)).or_else(|| crate::dynamic_key(name));
     key.is_none_or(|key| key.kind() == Kind::Password)
 }
 
@@ -260,7 +232,7 @@ impl Settings {
 }
 
 fn is_known(name: &str) -> bool {
-    broker_key(name).or_else(|| network::listener_key(name)).is_some()
+    broker_key(name).or_else(|| listener_key(name)).is_some()
 }
 
 fn known(name: &str) -> &'static Key {

@@ -5,7 +5,7 @@ use milena_probe::always;
 use milena_types::{NodeId, PartitionIndex, Timestamp};
 
 use crate::key::Key;
-use crate::topic_limits::{check_topic, validate_topic_config};
+use crate::node_limits::check_log;
 use crate::value::Value;
 use crate::{ConfigError, InvalidConfig, Settings, SubjectStrategy, topic_key};
 
@@ -172,6 +172,32 @@ impl TopicConfig {
     pub(crate) fn of_node(settings: &Settings) -> Result<TopicConfig, ConfigError> {
         TopicConfig::new(settings, []).map_err(|invalid| ConfigError::Contradiction(invalid.to_string()))
     }
+}
+
+/// Checks one topic key, for CreateTopics and AlterConfigs. The messages are Kafka's, since clients show them.
+pub fn validate_topic_config(name: &str, value: &str) -> Result<(), InvalidConfig> {
+    let key = topic_key(name).ok_or_else(|| InvalidConfig::UnknownKey(name.to_owned()))?;
+    let value = Value::parse(key, value)?;
+    if name == "remote.storage.enable" && value == Value::Boolean(true) {
+        return Err(InvalidConfig::Conflict(
+            "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote \
+             log storage."
+                .to_owned(),
+        ));
+    }
+    Ok(())
+}
+
+/// Checks the rules that concern several values in effect, on a node with `settings`.
+pub(crate) fn check_topic(settings: &Settings, config: &TopicConfig) -> Result<(), InvalidConfig> {
+    check_log(settings)?;
+    if config.min_compaction_lag_ms > config.max_compaction_lag_ms {
+        return Err(InvalidConfig::Conflict(format!(
+            "conflict topic config setting min.compaction.lag.ms ({}) > max.compaction.lag.ms ({})",
+            config.min_compaction_lag_ms, config.max_compaction_lag_ms
+        )));
+    }
+    Ok(())
 }
 
 /// The sources of a topic's values.

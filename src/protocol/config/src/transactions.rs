@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::Settings;
-use crate::server::{flag, int, long};
+use crate::settings::{flag, int, long};
 
 const REPLICATION_FACTOR: &str = "transaction.state.log.replication.factor";
 const MIN_ISR: &str = "transaction.state.log.min.isr";

@@ -12,7 +12,8 @@ use regex_automata::util::pool::Pool;
 use regex_automata::util::start;
 use regex_automata::{Anchored, Input, MatchKind, meta};
 
-use super::matcher::{Budget, GaveUp, Groups};
+use super::budget::{Budget, GaveUp};
+use super::found::Groups;
 use super::print::{Engine, Extent, print};
 use super::tree::{LINE_TERMINATORS, Tree};
 

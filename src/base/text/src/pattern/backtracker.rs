@@ -8,7 +8,8 @@ use std::sync::OnceLock;
 use fancy_regex::{CompileError, Error, ParseError, Regex, RegexBuilder, RegexInput, RuntimeError};
 
 use super::PatternError;
-use super::matcher::{Budget, GaveUp, Match};
+use super::budget::{Budget, GaveUp};
+use super::found::Match;
 use super::print::{Engine, Extent, print};
 use super::tree::Tree;
 

@@ -3,7 +3,7 @@
 use regex_syntax::hir::{Class, ClassUnicode, ClassUnicodeRange, HirKind};
 
 use super::PatternError;
-use super::parse::Flags;
+use super::flags::Flags;
 
 const UNICODE_WORD: &str = r"\w";
 const UNICODE_HEX_DIGIT: &str = r"[\d\p{Hex_Digit}]";

@@ -1,10 +1,10 @@
-//! A search through one text, and the work that it may still do.
-
-use std::ops::Range;
+//! A search through one text, with the engine that fits it.
 
 use fancy_regex::RegexInput;
 
 use super::automaton::Automaton;
+use super::budget::{Budget, GaveUp};
+use super::found::{Groups, Match};
 use super::print::Extent;
 use super::{Compiled, TooMuchWork};
 
@@ -22,17 +22,6 @@ pub struct Matcher<'a> {
     previous_end: usize,
     budget: Budget,
 }
-
-/// One match.
-#[derive(Clone, Debug)]
-pub struct Match<'a> {
-    text: &'a str,
-    range: Range<usize>,
-    groups: Groups,
-}
-
-/// The places of the groups from 1 on.
-pub(super) type Groups = Vec<Option<Range<usize>>>;
 
 impl<'a> Matcher<'a> {
     pub(super) fn new(compiled: &'a Compiled, text: &'a str) -> Matcher<'a> {
@@ -91,9 +80,9 @@ impl<'a> Matcher<'a> {
         };
 
         // After an empty match Java skips one character. After any other, the next match may be empty and adjacent.
-        let end = found.range.end;
+        let end = found.range().end;
         self.previous_end = end;
-        self.from = if found.range.is_empty() {
+        self.from = if found.range().is_empty() {
             self.text[end..].chars().next().map(|skipped| end + skipped.len_utf8())
         } else {
             Some(end)
@@ -129,46 +118,5 @@ impl<'a> Matcher<'a> {
             None => source.clone(),
         };
         TooMuchWork { pattern, text_bytes: self.text.len() }
-    }
-}
-
-impl<'a> Match<'a> {
-    pub(super) fn new(text: &'a str, range: Range<usize>, groups: Groups) -> Match<'a> {
-        Match { text, range, groups }
-    }
-
-    /// Where it lies in the text, in bytes.
-    pub fn range(&self) -> Range<usize> {
-        self.range.clone()
-    }
-
-    /// The text of a group; `None` if the group took no part in the match.
-    pub fn group(&self, number: usize) -> Option<&'a str> {
-        let range = match number.checked_sub(1) {
-            Some(index) => self.groups.get(index)?.clone()?,
-            None => self.range(),
-        };
-        self.text.get(range)
-    }
-}
-
-/// An engine has run out of steps or memory.
-pub(super) struct GaveUp;
-
-#[derive(Default)]
-pub(super) struct Budget {
-    limit: usize,
-    spent: usize,
-}
-
-impl Budget {
-    /// Call it before the work. Steps that are refused do not count as taken.
-    #[inline]
-    pub fn spend(&mut self, steps: usize) -> Result<(), GaveUp> {
-        if steps > self.limit.saturating_sub(self.spent) {
-            return Err(GaveUp);
-        }
-        self.spent += steps;
-        Ok(())
     }
 }

@@ -17,7 +17,10 @@
 
 mod automaton;
 mod backtracker;
+mod budget;
 mod classes;
+mod flags;
+mod found;
 mod matcher;
 mod parse;
 mod print;
@@ -31,7 +34,8 @@ use std::sync::Arc;
 
 use automaton::Automaton;
 use backtracker::Backtracker;
-pub use matcher::{Match, Matcher};
+pub use found::Match;
+pub use matcher::Matcher;
 pub use quote::{expand_quotes, quote};
 pub use re2::{Re2, Re2Error};
 pub use replacement::Replacement;
@@ -89,7 +93,7 @@ impl Pattern {
     /// # Errors
     /// If the pattern is invalid, not supported or past a limit.
     pub fn new(source: &str) -> Result<Pattern, PatternError> {
-        Pattern::compile(source, parse::Flags::default())
+        Pattern::compile(source, flags::Flags::default())
     }
 
     /// The same with the flag `CASE_INSENSITIVE`, which covers ASCII only.
@@ -97,10 +101,10 @@ impl Pattern {
     /// # Errors
     /// As [`Pattern::new`].
     pub fn ignoring_case(source: &str) -> Result<Pattern, PatternError> {
-        Pattern::compile(source, parse::Flags { ignores_case: true, ..parse::Flags::default() })
+        Pattern::compile(source, flags::Flags { ignores_case: true, ..flags::Flags::default() })
     }
 
-    fn compile(source: &str, flags: parse::Flags) -> Result<Pattern, PatternError> {
+    fn compile(source: &str, flags: flags::Flags) -> Result<Pattern, PatternError> {
         if source.len() > PATTERN_BYTES_MAX {
             return Err(PatternError::TooLong);
         }

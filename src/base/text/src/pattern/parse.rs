@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use regex_syntax::hir::ClassUnicode;
 
+use super::flags::Flags;
 use super::tree::{Anchor, Features, GroupKind, LINE_TERMINATORS, Lines, Node, Tree};
 use super::{PatternError, classes};
 
@@ -20,24 +21,6 @@ const RANGES_MAX: usize = 100_000;
 const FOLDED_PER_RANGE: usize = 128;
 
 type Result<T> = std::result::Result<T, PatternError>;
-
-#[derive(Clone, Copy, Default)]
-pub struct Flags {
-    /// `i`
-    pub ignores_case: bool,
-    /// `u`
-    pub has_unicode_case: bool,
-    /// `U`
-    pub has_unicode_classes: bool,
-    /// `m`
-    pub is_multiline: bool,
-    /// `s`
-    pub dot_matches_all: bool,
-    /// `x`
-    pub has_comments: bool,
-    /// `d`
-    pub lines: Lines,
-}
 
 /// `pattern` has no `\Q…\E` any more.
 pub fn parse(pattern: &str, flags: Flags) -> Result<Tree> {

@@ -12,13 +12,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_runtime::sync::Semaphore;
-use milena_runtime::{Connection, Runtime, SecurityProtocol};
+use milena_runtime::{Connection, ReadHalf, Runtime, SecurityProtocol, WriteHalf};
 use milena_security::sasl::{Credentials, SaslServer};
 use milena_security::{Identity, Principal};
 use milena_tls::{HandshakeError, TlsAcceptor};
 
 use crate::admission::{Admission, admit};
-use crate::connection::Established;
 use crate::reply::Answer;
 use crate::{ConnectionInfo, Reply, RequestMemory, Service, off_lane};
 use audit::{Audit, Rejection};
@@ -29,6 +28,15 @@ pub(crate) use session::{Session, Verdict};
 const LOGIN_MEMORY_BYTES: u64 = 16 * 1024 * 1024;
 /// How many handshakes of one listener compute at the same time. Half of the cores are left to other work.
 const COMPUTING: std::ops::RangeInclusive<usize> = 1..=4;
+
+/// A connection whose client has authenticated, or need not.
+pub(crate) struct Established {
+    pub(crate) read: Box<dyn ReadHalf>,
+    pub(crate) write: Box<dyn WriteHalf>,
+    pub(crate) info: Arc<ConnectionInfo>,
+    /// `None` if the authentication never expires.
+    pub(crate) session: Option<Session>,
+}
 
 /// How a listener authenticates its clients. The default is `PLAINTEXT`.
 #[derive(Clone)]

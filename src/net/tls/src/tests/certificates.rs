@@ -10,11 +10,12 @@ use rustls::{ClientConfig, ClientConnection};
 use super::{LOCALHOST, World, assert_refused, in_world};
 use crate::TlsConnector;
 use crate::certificate::Purpose;
+use crate::chain::Source;
 use crate::configs::{Parts, Peers, Side, all_of_ring};
 use crate::files::Contents;
 use crate::handshake::handshake;
 use crate::stores::Store;
-use crate::trust::{Source, Trust};
+use crate::trust::Trust;
 
 const CA: &str = "basicConstraints=critical,CA:TRUE";
 const MUTUAL: &str = "keystore.location=server.pem; client.auth=required";

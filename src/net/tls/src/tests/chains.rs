@@ -8,11 +8,12 @@ use x509_parser::x509::X509Name;
 
 use super::{LOCALHOST, World, assert_refused, in_world};
 use crate::certificate::Purpose;
+use crate::chain::Source;
 use crate::configs::all_of_ring;
 use crate::der::{self, OBJECT_ID, SEQUENCE};
 use crate::names::{self, CanonicalName};
 use crate::stores::Store;
-use crate::trust::{Source, Trust};
+use crate::trust::Trust;
 
 const CA: &str = "basicConstraints=critical,CA:TRUE";
 const ACCEPTED: &str = "";

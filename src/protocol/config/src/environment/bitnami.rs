@@ -11,12 +11,9 @@ mod tls;
 use super::java_options::JAAS_FILE;
 use super::key_of;
 use super::variables::{Variables, refuse};
+use crate::environment::layers::Layers;
 use crate::network::Network;
-use crate::node_settings::Layers;
 use crate::{ConfigError, ScramUser, suggest};
-
-/// The image's default of `sasl.enabled.mechanisms`.
-pub(super) const MECHANISMS: &str = "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512";
 
 /// The origin of the settings that no variable asks for.
 const DEFAULT: &str = "the default of Bitnami's image";

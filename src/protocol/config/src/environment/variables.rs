@@ -3,12 +3,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{CLIENT_AUTH, bitnami, is_off, key_of};
+use super::{CLIENT_AUTH, is_off, key_of};
+use crate::environment::layers::Layers;
 use crate::key::{Key, Kind};
 use crate::network::Network;
-use crate::node_settings::Layers;
 use crate::properties::decode;
 use crate::{ConfigError, ConfigSources, InvalidConfig, Origin, broker_key, keys, unknown_keys};
+
+/// The default of `sasl.enabled.mechanisms` in Bitnami's image, which exports it on every node.
+pub(super) const IMAGE_MECHANISMS: &str = "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512";
 
 /// All variables, and which of them were read.
 pub(crate) struct Variables<'s> {
@@ -115,7 +118,7 @@ impl<'s> Variables<'s> {
         };
         let Some((own, other)) = self.text(name).zip(self.text(&twin)) else { return Ok(()) };
 
-        let is_image_default = own == bitnami::MECHANISMS;
+        let is_image_default = own == IMAGE_MECHANISMS;
         if !is_image_default && requests(used, own) != requests(used, other) {
             return Err(refuse(name, &format!("{twin} gives `{key}` another value; remove one of them")));
         }

@@ -3,7 +3,7 @@
 use crate::key::Check::{Any, AtLeast, Between, BetweenReal, Each, GzipLevel, OneOf, ThrottledReplicas};
 use crate::key::Default::{Null, Text};
 use crate::key::{Key, Kind, key};
-use crate::registry::STRATEGIES;
+use crate::subject_strategy::STRATEGIES;
 
 /// The keys with type, default, check, and the broker keys for their default, in order of names.
 pub(super) static KEYS: &[Key] = &[

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Secret;
 use super::source::{Refusal, Source};
-use crate::{ConfigError, InvalidConfig, Key, Settings};
+use crate::{ConfigError, InvalidConfig, Settings};
 
 /// `ssl.client.auth`: whether a listener asks clients for a certificate.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -141,10 +141,4 @@ pub(crate) fn http_tls(settings: &Settings) -> Result<Option<TlsSettings>, Confi
         Ok(_) => Err(refuse(format!("{first} is set, so milena.http.ssl.keystore.location must be set too"))),
         Err(invalid) => Err(refuse(invalid.to_string().replace("ssl.", "milena.http.ssl."))),
     }
-}
-
-/// Whether `key` can be changed for a listener while the broker runs.
-pub(crate) fn is_dynamic(key: &Key) -> bool {
-    let name = key.name();
-    name == "ssl.key.password" || name.starts_with("ssl.keystore.") || name.starts_with("ssl.truststore.")
 }

@@ -4,7 +4,7 @@
 use super::sasl::MECHANISMS;
 use super::source::Source;
 use super::{ClientAuth, ListenerSecuritySettings, SecurityConfig};
-use crate::network::{self, Network};
+use crate::network::Network;
 use crate::{ConfigError, InvalidConfig, Origin, SecurityProtocol, Settings, keys};
 
 const CLIENT_AUTH: &str = "ssl.client.auth";
@@ -95,7 +95,7 @@ impl Node<'_> {
 
     /// `None` if the setting `name`, which has the prefix of a listener, is read.
     fn unused_listener_key(&self, name: &str, value: &str, origin: &Origin) -> Option<Unused> {
-        let (scope, key) = network::split_listener_key(name)?;
+        let (scope, key) = keys::split_listener_key(name)?;
         let key = key.name();
         if key.starts_with("max.") {
             return None;

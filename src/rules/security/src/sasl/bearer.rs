@@ -7,10 +7,10 @@ use milena_types::Timestamp;
 use super::jwt::{Accepted, SignedTokens};
 use super::oauth_settings::KEY_SET_URL;
 use super::scram_messages::{is_extension_name, split_gs2_header};
-use super::server::printable;
 use super::settings::{
     JWT_VALIDATOR, SERVER_HANDLER, Settings, UNSECURED_VALIDATOR_HANDLER, VALIDATOR_HANDLER,
 };
+use super::step::printable;
 use super::unsecured::UnsecuredTokens;
 use super::{ClientError, Failure, KeySource, ServerStep, SettingsError};
 use crate::{Identity, Principal};

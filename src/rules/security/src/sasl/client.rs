@@ -8,8 +8,10 @@ use milena_types::Timestamp;
 
 use super::bearer::{self, Extensions};
 use super::credentials::base36;
+use super::jaas::Side;
 use super::scram_client::{ScramClient, ScramLogin};
-use super::settings::{Settings, Side};
+use super::settings::Settings;
+use super::step::{ClientError, ClientStep};
 use super::unsecured::UnsecuredLogin;
 use super::{BoxFuture, Mechanism, SettingsError, TokenSettings};
 
@@ -17,24 +19,6 @@ use super::{BoxFuture, Mechanism, SettingsError, TokenSettings};
 pub trait TokenSource: Send + Sync + 'static {
     /// A token that is valid now. It is called for each login, and may be cancelled.
     fn token(&self) -> BoxFuture<'_, Result<String, ClientError>>;
-}
-
-/// Why a client could not log in. It contains no secret.
-#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-pub enum ClientError {
-    /// Another attempt would fail in the same way.
-    #[error("{0}")]
-    Refused(String),
-    /// No token can be had at the moment.
-    #[error("{0}")]
-    Unavailable(String),
-}
-
-impl ClientError {
-    /// Whether a later attempt may succeed.
-    pub fn is_retriable(&self) -> bool {
-        matches!(self, ClientError::Unavailable(_))
-    }
 }
 
 /// A client's mechanism and credentials. Clones are cheap, and `Debug` shows only the mechanism.
@@ -176,15 +160,6 @@ enum State {
     Scram(ScramClient),
     Bearer,
     Over,
-}
-
-/// What the client does after an answer.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum ClientStep {
-    /// Send this and pass the answer to the exchange.
-    Send(Vec<u8>),
-    /// The login succeeded.
-    Done,
 }
 
 impl ClientExchange {

@@ -6,8 +6,6 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::settings::Side;
-
 /// The longest text.
 const MAX_BYTES: usize = 1 << 20;
 const FLAGS: [&str; 4] = ["required", "requisite", "sufficient", "optional"];
@@ -24,6 +22,25 @@ pub(super) struct Module {
     pub section: Option<std::sync::Arc<str>>,
     pub class: String,
     pub options: BTreeMap<String, String>,
+}
+
+/// Where settings come from.
+#[derive(Clone, Copy)]
+pub(super) enum Side<'a> {
+    Client,
+    Listener(&'a str),
+}
+
+impl Side<'_> {
+    /// The sections of a JAAS file that this side reads. The first that exists counts.
+    pub fn sections(self) -> Vec<String> {
+        match self {
+            Side::Client => vec!["KafkaClient".to_owned()],
+            Side::Listener(name) => {
+                vec![format!("{}.KafkaServer", name.to_lowercase()), "KafkaServer".to_owned()]
+            }
+        }
+    }
 }
 
 /// The text is not JAAS.

@@ -2,14 +2,12 @@
 
 use std::sync::Arc;
 
-use base64::Engine;
-use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use milena_types::Timestamp;
 use serde_json::{Map, Value};
 
-use super::key_set::Algorithm;
-use super::server::printable;
+use super::key_set::{Algorithm, decode};
 use super::settings::Settings;
+use super::step::printable;
 use super::{KeySource, SettingsError};
 
 /// The longest token.
@@ -113,11 +111,6 @@ impl Claims {
 /// When a token expires, without any check; `None` if it is no JSON Web Token or does not say.
 pub fn expiry_of_jwt(token: &str) -> Option<Timestamp> {
     Jwt::parse(token).ok()?.claims().ok()?.time("exp").ok()?.map(Timestamp)
-}
-
-/// Base64 for URLs. Padding is not allowed there, but some providers send it.
-pub(super) fn decode(text: &str) -> Option<Vec<u8>> {
-    BASE64_URL_SAFE_NO_PAD.decode(text.trim_end_matches('=')).ok()
 }
 
 fn object(part: &str) -> Option<Map<String, Value>> {

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use base64::Engine;
+use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use ring::signature::{
     self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm,
 };
 use serde_json::Value;
 
 use super::BoxFuture;
-use super::jwt::decode;
 
 /// The most keys that are tried for one token, because several have its key id or it names none.
 const MAX_TRIED_KEYS: usize = 4;
@@ -158,4 +159,9 @@ impl Key {
         };
         is_same_type && self.algorithm.as_deref().is_none_or(|only| only == algorithm.name)
     }
+}
+
+/// Base64 for URLs. Padding is not allowed there, but some providers send it.
+pub(super) fn decode(text: &str) -> Option<Vec<u8>> {
+    BASE64_URL_SAFE_NO_PAD.decode(text.trim_end_matches('=')).ok()
 }

@@ -18,21 +18,23 @@ mod scram_messages;
 mod scram_server;
 mod server;
 mod settings;
+mod step;
 #[cfg(test)]
 mod tests;
 mod token;
 mod unsecured;
 
 pub use add_scram::AddScram;
-pub use client::{ClientError, ClientExchange, ClientStep, SaslClient, TokenSource};
+pub use client::{ClientExchange, SaslClient, TokenSource};
 pub use credentials::{Credentials, NoCredentials, ScramCredential, new_salt};
 pub use jaas::{Jaas, JaasError};
 pub use jwt::expiry_of_jwt;
 pub use key_set::{KeySet, KeySource};
 pub use mechanism::{Mechanism, ScramMechanism};
 pub use oauth_settings::{ClientCredentials, Endpoint, KeySetSettings, TokenSettings};
-pub use server::{Failure, SaslServer, ServerExchange, ServerParts, ServerStep};
+pub use server::{SaslServer, ServerExchange, ServerParts};
 pub use settings::SettingsError;
+pub use step::{ClientError, ClientStep, Failure, ServerStep};
 pub use token::{DelegationToken, TokenKey};
 
 /// A boxed future, as in `milena-runtime`.

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use milena_config::SaslSettings;
 
-use super::settings::{LOGIN_HANDLER, Settings, Side, TOKEN_LOGIN_HANDLER};
+use super::jaas::Side;
+use super::settings::{LOGIN_HANDLER, Settings, TOKEN_LOGIN_HANDLER};
 use super::{Mechanism, SettingsError};
 
 pub(super) const KEY_SET_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";

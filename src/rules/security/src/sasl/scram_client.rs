@@ -8,7 +8,7 @@ use base64::prelude::BASE64_STANDARD;
 use super::credentials::client_key;
 use super::mechanism::is_same_secret;
 use super::scram_messages::{ServerFinal, ServerFirst, escape, xor};
-use super::server::printable;
+use super::step::printable;
 use super::{ClientStep, ScramCredential, ScramMechanism};
 
 pub(super) struct ScramLogin {

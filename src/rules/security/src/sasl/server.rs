@@ -7,14 +7,12 @@ use milena_config::SaslSettings;
 use milena_types::Timestamp;
 
 use super::bearer::{BearerServer, Validator};
+use super::jaas::Side;
 use super::plain::PlainUsers;
 use super::scram_server::{ScramKeys, ScramServer};
-use super::settings::{Settings, Side};
+use super::settings::Settings;
+use super::step::{Failure, ServerStep};
 use super::{Credentials, KeySource, Mechanism, ScramMechanism, SettingsError, TokenKey};
-use crate::Identity;
-
-/// The characters of a name from a peer that a [`Failure`] keeps.
-const MAX_LOGGED_NAME: usize = 128;
 
 /// What a listener needs besides its settings.
 #[derive(Clone, Default)]
@@ -121,63 +119,6 @@ enum State {
     Scram(Box<ScramServer>),
     Bearer(BearerServer),
     Over,
-}
-
-/// What the server does after a message.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum ServerStep {
-    /// Send this and wait for the next message.
-    Challenge(Vec<u8>),
-    /// The login succeeded.
-    Done {
-        /// The last message to the client; may be empty.
-        reply: Vec<u8>,
-        /// The client.
-        identity: Identity,
-        /// When its credential expires; the session must not last longer.
-        expires: Option<Timestamp>,
-    },
-    /// Answer SASL_AUTHENTICATION_FAILED and close the connection.
-    Failed(Failure),
-}
-
-/// A login that failed. No field contains a secret or a control character.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Failure {
-    /// For the client; `None` stands for Kafka's general sentence about invalid credentials.
-    pub message: Option<String>,
-    /// For the log only: it tells an unknown user from a wrong password.
-    pub reason: String,
-    /// The name that the client claimed, shortened.
-    pub user: Option<String>,
-}
-
-impl Failure {
-    pub(super) fn new(reason: impl Into<String>) -> Failure {
-        Failure { message: None, reason: reason.into(), user: None }
-    }
-
-    pub(super) fn telling(self, message: impl Into<String>) -> Failure {
-        Failure { message: Some(message.into()), ..self }
-    }
-
-    pub(super) fn of(self, user: &str) -> Failure {
-        Failure { user: Some(printable(user)), ..self }
-    }
-
-    /// The client asked to act as another user.
-    pub(super) fn other_authorization_id(user: &str) -> Failure {
-        Failure::new("the authorization id differs from the user name")
-            .telling(
-                "Authentication failed: Client requested an authorization id that is different from username",
-            )
-            .of(user)
-    }
-}
-
-/// Text from a peer, made fit for one line of a log.
-pub(super) fn printable(text: &str) -> String {
-    text.chars().take(MAX_LOGGED_NAME).map(|c| if c.is_control() { '?' } else { c }).collect()
 }
 
 impl ServerExchange {

@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use milena_config::SaslSettings;
 
-use super::jaas::Module;
+use super::jaas::{Module, Side};
 use super::{Jaas, Mechanism};
 
 /// The settings that name Java classes, and those of Kafka's classes whose behaviour is built in.
@@ -42,25 +42,6 @@ pub(super) const TOKEN_LOGIN_HANDLER: &str = "OAuthBearerLoginCallbackHandler";
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct SettingsError(pub String);
-
-/// Where settings come from.
-#[derive(Clone, Copy)]
-pub(super) enum Side<'a> {
-    Client,
-    Listener(&'a str),
-}
-
-impl Side<'_> {
-    /// The sections of a JAAS file that this side reads. The first that exists counts.
-    pub fn sections(self) -> Vec<String> {
-        match self {
-            Side::Client => vec!["KafkaClient".to_owned()],
-            Side::Listener(name) => {
-                vec![format!("{}.KafkaServer", name.to_lowercase()), "KafkaServer".to_owned()]
-            }
-        }
-    }
-}
 
 pub(super) struct Settings<'a> {
     pub mechanism: Mechanism,

@@ -5,9 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{DEFAULT, Image, MECHANISMS};
+use super::{DEFAULT, Image};
 use crate::environment::java_options::JAAS_FILE;
-use crate::environment::variables::{Variables, refuse};
+use crate::environment::variables::{IMAGE_MECHANISMS, Variables, refuse};
 use crate::security::mechanism;
 use crate::{ConfigError, ScramUser, Secret};
 
@@ -181,7 +181,7 @@ impl Image<'_, '_> {
             let mechanisms = self.variables.read(VARIABLE)?.unwrap_or_default();
             self.layers.set_over_variables(ENABLED, &mechanisms, VARIABLE);
         }
-        self.layers.set_default(ENABLED, MECHANISMS, DEFAULT);
+        self.layers.set_default(ENABLED, IMAGE_MECHANISMS, DEFAULT);
 
         let Some(only) = self.layers.value("sasl.mechanism.controller.protocol").map(str::to_owned) else {
             return Ok(());

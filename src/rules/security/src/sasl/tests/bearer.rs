@@ -10,8 +10,8 @@ use ring::signature::{Ed25519KeyPair, KeyPair};
 use serde_json::{Value, json};
 
 use super::super::bearer::parse_first_message;
-use super::super::jwt::decode;
 use super::super::key_set::Algorithm;
+use super::super::key_set::decode;
 use super::*;
 
 /// A key set and a token for each algorithm, made with `Key` of tests/security/journeys/issuer.py.
