@@ -17,13 +17,13 @@ use rustls::time_provider::TimeProvider;
 use rustls::version::{TLS12, TLS13};
 use rustls::{ClientConfig, ServerConfig, SupportedCipherSuite, SupportedProtocolVersion};
 
-use crate::certificate::Purpose;
-use crate::chain::Source;
 use crate::files::Contents;
 use crate::keys::ClientKeys;
 use crate::stores::Store;
-use crate::trust::Trust;
 use crate::verifier::{OfClients, OfServers};
+use crate::x509::certificate::Purpose;
+use crate::x509::chain::Source;
+use crate::x509::trust::Trust;
 use crate::{TlsError, keys};
 
 /// Versions that Java knows and has disabled. Old configurations list them beside TLSv1.2.

@@ -6,8 +6,8 @@ use milena_runtime::io::AsyncWriteExt;
 use milena_runtime::{Connection, ConnectionSecurity, Runtime, SecurityProtocol, io};
 
 use crate::HandshakeError;
-use crate::certificate::Certificate;
 use crate::stream::{self, Incoming};
+use crate::x509::certificate::Certificate;
 
 /// The record of TLS 1.2 with the fatal alert that Java sends to a client without a certificate.
 const BAD_CERTIFICATE: [u8; 7] = [21, 3, 3, 0, 2, 2, 42];

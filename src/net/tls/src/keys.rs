@@ -9,10 +9,10 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use rustls::sign::{CertifiedKey, SigningKey};
 
 use crate::TlsError;
-use crate::certificate::Certificate;
 use crate::der::{self, BIT_STRING, EXPLICIT, INTEGER, OCTET_STRING, SEQUENCE};
-use crate::signature::{self, SignatureError};
 use crate::stores::Store;
+use crate::x509::certificate::Certificate;
+use crate::x509::signature::{self, SignatureError};
 
 /// The keys of `store` that can be used now, in its order. There is at least one: a store that has grown over the
 /// years may also hold keys that have expired.

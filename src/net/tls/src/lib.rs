@@ -7,32 +7,21 @@
 //! The sending half of an encrypted connection buffers: **call `flush` after the last write of a message**.
 
 mod acceptor;
-mod algorithms;
-mod certificate;
-mod chain;
 mod configs;
 mod connector;
 mod der;
 mod error;
 mod files;
 mod handshake;
-mod jks;
 mod keys;
 mod mapping;
-mod name_constraints;
-mod names;
-mod pbe;
-mod pem;
-mod pfx;
-mod policies;
 mod reloading;
-mod signature;
 mod stores;
 mod stream;
 #[cfg(test)]
 mod tests;
-mod trust;
 mod verifier;
+mod x509;
 
 pub use acceptor::TlsAcceptor;
 pub use connector::TlsConnector;

@@ -3,7 +3,8 @@
 
 use milena_text::pattern::{Pattern, Replacement, TooMuchWork};
 
-use crate::{TlsError, names};
+use crate::TlsError;
+use crate::x509::names;
 
 pub(crate) struct MappingRules(Vec<Rule>);
 

@@ -11,9 +11,9 @@ use milena_types::Instant;
 use rustls::sign::CertifiedKey;
 
 use crate::TlsError;
-use crate::certificate::Certificate;
 use crate::configs::{Parts, Peers, Side};
 use crate::files::Contents;
+use crate::x509::certificate::Certificate;
 
 /// The shortest time between two looks at the files.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);

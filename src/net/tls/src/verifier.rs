@@ -11,9 +11,9 @@ use rustls::{
 };
 
 use crate::TlsError;
-use crate::certificate::{Certificate, Purpose};
-use crate::names::{self, HostName};
-use crate::trust::{Trust, Verified};
+use crate::x509::certificate::{Certificate, Purpose};
+use crate::x509::names::{self, HostName};
+use crate::x509::trust::{Trust, Verified};
 
 /// The most bytes of names that a server lists as its CAs. Java refuses handshake messages above 32 KiB.
 const HINTS_MAX: usize = 24 << 10;

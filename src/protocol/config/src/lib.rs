@@ -18,75 +18,61 @@
 //! - [`describe_topic`], [`describe_broker`], [`DescribeTarget`]: DescribeConfigs.
 //! - [`broker_keys`], [`own_keys`], [`topic_keys`], [`Key`]: the tables.
 
-mod connections;
 mod describe;
-mod describe_target;
-mod dynamic;
 mod endpoint;
-mod environment;
 mod error;
 mod group;
-mod groups;
-mod http;
 mod key;
 mod keys;
 mod network;
+mod node;
 mod node_limits;
-mod node_settings;
 mod origin;
-mod printed;
-mod properties;
-mod providers;
-mod quorum;
-mod readable;
-mod registry;
-mod replication;
 mod roles;
 mod security;
-mod server;
 mod settings;
+mod sources;
 mod stored;
 mod subject_strategy;
 mod suggest;
 mod topic;
-mod transactions;
 mod unknown_keys;
 mod value;
 
-pub use connections::ConnectionsConfig;
+pub use describe::target::{DescribeTarget, only_named};
 pub use describe::{
     ConfigSource, Described, Synonym, describe_broker, describe_cluster, describe_group, describe_topic,
     list_default,
 };
-pub use describe_target::{DescribeTarget, only_named};
-pub use dynamic::Dynamic;
 pub use endpoint::{Endpoint, Listener, Voter};
-pub use environment::first_start::{FirstStart, ScramUser};
-pub use environment::java_options::jaas_file_in;
-pub use environment::{ConfiguredDirectories, directories_of};
 pub use error::{ConfigError, InvalidConfig};
 pub use group::{Assignor, ConsumerGroupConfig, GroupConfig, StreamsGroupConfig};
-pub use groups::GroupsConfig;
-pub use http::{HttpAuthentication, HttpConfig, HttpUser};
 pub use key::{Check, Default, Key, Kind};
 pub use keys::{broker_key, broker_keys, dynamic_key, own_keys, security_keys, topic_key, topic_keys};
 pub use milena_types::{AllowList, ForbiddenPath, PathRules, SecurityProtocol};
-pub use node_settings::NodeSettings;
+pub use node::connections::ConnectionsConfig;
+pub use node::groups::GroupsConfig;
+pub use node::http::{HttpAuthentication, HttpConfig, HttpUser};
+pub use node::quorum::QuorumConfig;
+pub use node::registry::RegistryConfig;
+pub use node::replication::ReplicationConfig;
+pub use node::server::{CleanerConfig, ScrubberConfig, ServerConfig};
+pub use node::transactions::TransactionsConfig;
 pub use origin::Origin;
-pub use properties::{parse_properties, parse_set, read_properties};
-pub use providers::{ConfigSources, resolve_providers};
-pub use quorum::QuorumConfig;
-pub use registry::RegistryConfig;
-pub use replication::ReplicationConfig;
 pub use roles::Roles;
 pub use security::{
     AuthorizerSettings, ClientAuth, ClientSecuritySettings, ListenerSecuritySettings, QuotaWindow,
     SaslSettings, Secret, SecurityConfig, TlsSettings, TokenSettings,
 };
-pub use server::{CleanerConfig, ScrubberConfig, ServerConfig};
 pub use settings::{Setting, Settings, is_secret};
-pub use stored::StoredConfig;
+pub use sources::environment::first_start::{FirstStart, ScramUser};
+pub use sources::environment::java_options::jaas_file_in;
+pub use sources::environment::{ConfiguredDirectories, directories_of};
+pub use sources::node_settings::NodeSettings;
+pub use sources::properties::{parse_properties, parse_set, read_properties};
+pub use sources::providers::{ConfigSources, resolve_providers};
+pub use stored::dynamic::Dynamic;
+pub use stored::topic::StoredConfig;
 pub use subject_strategy::SubjectStrategy;
 pub use topic::{CleanupPolicy, StoredCompression, ThrottledReplicas, TopicConfig, validate_topic_config};
-pub use transactions::TransactionsConfig;
 pub use value::Value;

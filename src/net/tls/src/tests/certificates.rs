@@ -9,13 +9,13 @@ use rustls::{ClientConfig, ClientConnection};
 
 use super::{LOCALHOST, World, assert_refused, in_world};
 use crate::TlsConnector;
-use crate::certificate::Purpose;
-use crate::chain::Source;
 use crate::configs::{Parts, Peers, Side, all_of_ring};
 use crate::files::Contents;
 use crate::handshake::handshake;
 use crate::stores::Store;
-use crate::trust::Trust;
+use crate::x509::certificate::Purpose;
+use crate::x509::chain::Source;
+use crate::x509::trust::Trust;
 
 const CA: &str = "basicConstraints=critical,CA:TRUE";
 const MUTUAL: &str = "keystore.location=server.pem; client.auth=required";

@@ -7,13 +7,13 @@ use x509_parser::asn1_rs::FromDer;
 use x509_parser::x509::X509Name;
 
 use super::{LOCALHOST, World, assert_refused, in_world};
-use crate::certificate::Purpose;
-use crate::chain::Source;
 use crate::configs::all_of_ring;
 use crate::der::{self, OBJECT_ID, SEQUENCE};
-use crate::names::{self, CanonicalName};
 use crate::stores::Store;
-use crate::trust::Trust;
+use crate::x509::certificate::Purpose;
+use crate::x509::chain::Source;
+use crate::x509::names::{self, CanonicalName};
+use crate::x509::trust::Trust;
 
 const CA: &str = "basicConstraints=critical,CA:TRUE";
 const ACCEPTED: &str = "";

@@ -8,8 +8,7 @@ use proptest::test_runner::RngSeed;
 use super::{KEYTOOL, LOCALHOST, assert_refused, in_world};
 use crate::der::{OCTET_STRING, Value};
 use crate::error::StoreError;
-use crate::stores::Store;
-use crate::{jks, pbe, pfx};
+use crate::stores::{Store, jks, pbe, pfx};
 
 const PASSWORDS: &str = "keystore.password=changeit; key.password=keys-secret";
 

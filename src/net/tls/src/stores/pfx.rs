@@ -10,7 +10,7 @@ use sha2::{Sha224, Sha256, Sha384, Sha512, Sha512_224, Sha512_256};
 
 use crate::der::{SEQUENCE, Value};
 use crate::error::StoreError::{self, Damaged, Unsupported, WrongPassword};
-use crate::pbe;
+use crate::stores::pbe;
 
 const PLAIN_SAFE: &str = "1.2.840.113549.1.7.1";
 const ENCRYPTED_SAFE: &str = "1.2.840.113549.1.7.6";

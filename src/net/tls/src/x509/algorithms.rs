@@ -4,7 +4,7 @@ use x509_parser::public_key::PublicKey;
 use x509_parser::x509::SubjectPublicKeyInfo;
 
 use crate::der::dotted;
-use crate::names;
+use crate::x509::names;
 
 pub(crate) const RSA_WITH_SHA1: &str = "1.2.840.113549.1.1.5";
 pub(crate) const RSA_WITH_SHA256: &str = "1.2.840.113549.1.1.11";

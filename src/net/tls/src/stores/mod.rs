@@ -1,14 +1,19 @@
 //! Opens key stores and trust stores, and knows which password opens what. The content tells the format: keytool
 //! writes PKCS12 by default, also into files that are called `.jks`, and Java reads either under both types.
 
+pub(crate) mod jks;
+pub(crate) mod pbe;
+pub(crate) mod pem;
+pub(crate) mod pfx;
+
 use milena_config::{Secret, TlsSettings};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-use crate::certificate::Certificate;
+use crate::TlsError;
 use crate::error::StoreError;
-use crate::jks::{self, Entry};
-use crate::pfx::{self, Bag};
-use crate::{TlsError, pbe, pem};
+use crate::stores::jks::Entry;
+use crate::stores::pfx::Bag;
+use crate::x509::certificate::Certificate;
 
 /// The most private keys of a key store. Each may cost the derivation of a key from a password.
 const KEYS_MAX: usize = 100;

@@ -14,8 +14,8 @@ pub(crate) use variables::Variables;
 
 use crate::key::{Key, Kind};
 use crate::network::Network;
-use crate::providers::{SECRETS, password_in_file};
 use crate::security::MECHANISMS;
+use crate::sources::providers::{SECRETS, password_in_file};
 use crate::value::Value;
 use crate::{Origin, Setting, broker_key, keys};
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use crate::key::Key;
 use crate::keys::is_dynamic;
-use crate::readable::readable;
+use crate::stored::readable::readable;
 use crate::value::Value;
 use crate::{InvalidConfig, Settings, TopicConfig, broker_key, dynamic_key};
 

@@ -5,10 +5,11 @@
 
 use rustls::pki_types::UnixTime;
 
-use crate::certificate::{Certificate, Purpose};
-use crate::name_constraints::{self, NameConstraints};
-use crate::signature::{self, SignatureError};
-use crate::{TlsError, names, policies};
+use crate::TlsError;
+use crate::x509::certificate::{Certificate, Purpose};
+use crate::x509::name_constraints::{self, NameConstraints};
+use crate::x509::signature::{self, SignatureError};
+use crate::x509::{names, policies};
 
 /// The most signatures that one search checks. The other side chooses the certificates, and could make them sign
 /// each other in millions of orders.

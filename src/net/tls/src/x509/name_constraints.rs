@@ -9,9 +9,9 @@ use x509_parser::extensions::GeneralName;
 use x509_parser::oid_registry::OID_X509_EXT_NAME_CONSTRAINTS;
 
 use crate::TlsError;
-use crate::certificate::Certificate;
 use crate::der::{EXPLICIT, Value};
-use crate::names::{self, CanonicalName, HostName};
+use crate::x509::certificate::Certificate;
+use crate::x509::names::{self, CanonicalName, HostName};
 
 /// The field `minimum` of a subtree with its default, the only value that RFC 5280 allows.
 const MINIMUM_ZERO: [u8; 3] = [0x80, 1, 0];

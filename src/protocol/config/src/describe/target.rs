@@ -1,5 +1,5 @@
 //! The resource of a DescribeConfigs request: a topic, a group, this broker or all brokers. The values are in
-//! `describe.rs`.
+//! the parent module.
 
 use milena_types::NodeId;
 

@@ -2,8 +2,8 @@
 //! every JVM reads. Each becomes a setting or stops the start. All other options are ignored.
 
 use super::variables::{Variables, refuse};
-use crate::environment::layers::Layers;
 use crate::network::Network;
+use crate::sources::environment::layers::Layers;
 use crate::{ConfigError, keys};
 
 pub(super) const JAAS_FILE: &str = "java.security.auth.login.config";

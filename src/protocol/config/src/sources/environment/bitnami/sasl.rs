@@ -6,9 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{DEFAULT, Image};
-use crate::environment::java_options::JAAS_FILE;
-use crate::environment::variables::{IMAGE_MECHANISMS, Variables, refuse};
 use crate::security::mechanism;
+use crate::sources::environment::java_options::JAAS_FILE;
+use crate::sources::environment::variables::{IMAGE_MECHANISMS, Variables, refuse};
 use crate::{ConfigError, ScramUser, Secret};
 
 const ENABLED: &str = "sasl.enabled.mechanisms";

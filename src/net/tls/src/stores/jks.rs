@@ -12,7 +12,7 @@
 use sha1::{Digest, Sha1};
 
 use crate::error::StoreError::{self, Damaged, Unsupported, WrongPassword};
-use crate::pbe;
+use crate::stores::pbe;
 
 const JKS_MAGIC: [u8; 4] = [0xFE, 0xED, 0xFE, 0xED];
 const JCEKS_MAGIC: [u8; 4] = [0xCE; 4];

@@ -1,7 +1,7 @@
 //! Bitnami's variables for TLS, and the stores in its `certs` directory.
 
 use super::{DEFAULT, Image};
-use crate::environment::variables::{Variables, refuse};
+use crate::sources::environment::variables::{Variables, refuse};
 use crate::{ConfigError, SecurityProtocol};
 
 const CLIENT_AUTH: &str = "KAFKA_TLS_CLIENT_AUTH";

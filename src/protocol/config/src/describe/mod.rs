@@ -1,12 +1,15 @@
 //! The values in effect, with their sources and what would be in effect without them, as DescribeConfigs
 //! returns them. Passwords are never returned.
 
+pub(crate) mod printed;
+pub(crate) mod target;
+
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::dynamic::{Dynamic, set_while_running};
 use crate::key::{Key, Kind};
 use crate::keys::{group_key, group_keys, listener_key};
+use crate::stored::dynamic::{Dynamic, set_while_running};
 use crate::value::Value;
 use crate::{Settings, broker_key, broker_keys, dynamic_key, own_keys, topic_key, topic_keys};
 

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use x509_parser::extensions::{ParsedExtension, PolicyInformation, PolicyMapping};
 
 use crate::TlsError;
-use crate::certificate::Certificate;
+use crate::x509::certificate::Certificate;
 
 /// The encoded object identifier of `anyPolicy`, 2.5.29.32.0.
 const ANY: &[u8] = &[0x55, 0x1D, 0x20, 0x00];

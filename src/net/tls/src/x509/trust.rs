@@ -7,11 +7,11 @@ use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
 use rustls::pki_types::{CertificateDer, UnixTime};
 
 use crate::TlsError;
-use crate::algorithms::KeyKind;
-use crate::certificate::{Certificate, Purpose};
-use crate::chain::{Search, Source};
-use crate::name_constraints::{Name, NameConstraints};
-use crate::names::CanonicalName;
+use crate::x509::algorithms::KeyKind;
+use crate::x509::certificate::{Certificate, Purpose};
+use crate::x509::chain::{Search, Source};
+use crate::x509::name_constraints::{Name, NameConstraints};
+use crate::x509::names::CanonicalName;
 
 /// The most certificates that the other side may send beside its own.
 const INTERMEDIATES_MAX: usize = 10;

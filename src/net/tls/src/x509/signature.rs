@@ -4,12 +4,12 @@ use ring::signature::{self as algorithms, UnparsedPublicKey, VerificationAlgorit
 use x509_parser::signature_algorithm::SignatureAlgorithm;
 use x509_parser::x509::AlgorithmIdentifier;
 
-use crate::algorithms::{
+use crate::der::dotted;
+use crate::x509::algorithms::{
     ECDSA_WITH_SHA256, ECDSA_WITH_SHA384, ED25519, KeyKind, RSA_PSS, RSA_WITH_SHA1, RSA_WITH_SHA256,
     RSA_WITH_SHA384, RSA_WITH_SHA512, name,
 };
-use crate::certificate::Certificate;
-use crate::der::dotted;
+use crate::x509::certificate::Certificate;
 
 /// Why a signature does not count.
 #[derive(PartialEq, Eq, Debug)]

@@ -11,8 +11,8 @@ mod tls;
 use super::java_options::JAAS_FILE;
 use super::key_of;
 use super::variables::{Variables, refuse};
-use crate::environment::layers::Layers;
 use crate::network::Network;
+use crate::sources::environment::layers::Layers;
 use crate::{ConfigError, ScramUser, suggest};
 
 /// The origin of the settings that no variable asks for.

@@ -10,8 +10,8 @@ use x509_parser::extensions::{GeneralName, ParsedExtension};
 use x509_parser::public_key::PublicKey;
 use x509_parser::x509::X509Version;
 
-use crate::algorithms::KeyKind;
-use crate::names::{self, CanonicalName, HostName};
+use crate::x509::algorithms::KeyKind;
+use crate::x509::names::{self, CanonicalName, HostName};
 use crate::{TlsError, der};
 
 /// The side of a connection that shows a certificate.
@@ -118,7 +118,7 @@ impl<'a> Certificate<'a> {
         Ok(())
     }
 
-    /// Checks that [`crate::chain`] understands every extension that the issuer does not allow to be ignored.
+    /// Checks that [`crate::x509::chain`] understands every extension that the issuer does not allow to be ignored.
     pub(crate) fn check_extensions(&self) -> Result<(), TlsError> {
         let mut seen = BTreeSet::new();
         for extension in self.x509.extensions() {

@@ -8,13 +8,13 @@ use milena_types::NodeId;
 
 use crate::keys::RACK_SELECTOR;
 use crate::network::Network;
+use crate::node::{groups, transactions};
 use crate::node_limits::check_node;
 use crate::roles::{Roles, roles};
 use crate::settings::{flag, int, long, millis, size};
 use crate::{
     ConfigError, ConnectionsConfig, GroupsConfig, HttpConfig, InvalidConfig, Listener, Origin, QuorumConfig,
     RegistryConfig, ReplicationConfig, SecurityConfig, Setting, Settings, TopicConfig, TransactionsConfig,
-    groups, transactions,
 };
 
 /// A node's configuration.

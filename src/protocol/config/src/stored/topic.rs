@@ -4,9 +4,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::dynamic::Dynamic;
 use crate::key::Key;
-use crate::readable::{DELETING, readable};
+use crate::stored::dynamic::Dynamic;
+use crate::stored::readable::{DELETING, readable};
 use crate::topic::{Lookup, check_topic, validate_topic_config};
 use crate::value::Value;
 use crate::{InvalidConfig, Settings, TopicConfig, topic_key, topic_keys};

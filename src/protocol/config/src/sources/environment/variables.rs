@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{CLIENT_AUTH, is_off, key_of};
-use crate::environment::layers::Layers;
 use crate::key::{Key, Kind};
 use crate::network::Network;
-use crate::properties::decode;
+use crate::sources::environment::layers::Layers;
+use crate::sources::properties::decode;
 use crate::{ConfigError, ConfigSources, InvalidConfig, Origin, broker_key, keys, unknown_keys};
 
 /// The default of `sasl.enabled.mechanisms` in Bitnami's image, which exports it on every node.

@@ -3,11 +3,11 @@
 //! What a variable means can depend on the listeners: `KAFKA_TLS_CLIENT_AUTH` is an unused default on a node
 //! without TLS, and `…_SASL_SSL_…` may name the listener `SASL_SSL`. So the listeners are read first.
 
-use crate::environment::first_start::{FirstStart, first_start};
-use crate::environment::layers::Layers;
-use crate::environment::{EnvironmentSettings, Variables, bitnami, java_options};
 use crate::network::Network;
 use crate::roles::roles;
+use crate::sources::environment::first_start::{FirstStart, first_start};
+use crate::sources::environment::layers::Layers;
+use crate::sources::environment::{EnvironmentSettings, Variables, bitnami, java_options};
 use crate::{ConfigError, ConfigSources, Setting, Settings, resolve_providers};
 
 /// The settings of a node from all sources, for [`ServerConfig::new`](crate::ServerConfig::new).

@@ -1,0 +1,10 @@
+//! The typed configuration of a node: `server` is the whole, and the other files are its parts.
+
+pub(crate) mod connections;
+pub(crate) mod groups;
+pub(crate) mod http;
+pub(crate) mod quorum;
+pub(crate) mod registry;
+pub(crate) mod replication;
+pub(crate) mod server;
+pub(crate) mod transactions;
