@@ -15,7 +15,7 @@ use milena_types::Instant;
 
 use crate::admission::{Admission, admit};
 use crate::authentication::{Established, Session, Verdict};
-use crate::limits::Latch;
+use crate::latch::Latch;
 use crate::open_connections::{Idle, OpenConnection};
 use crate::outbox::Outbox;
 use crate::reply::Answer;

@@ -22,6 +22,7 @@ mod authentication;
 mod client;
 mod connection;
 mod frame;
+mod latch;
 mod limits;
 mod log_limiter;
 mod off_lane;

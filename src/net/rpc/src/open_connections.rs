@@ -7,7 +7,7 @@ use std::time::Duration;
 use milena_runtime::{BoxFuture, Runtime, Shared};
 use milena_types::Instant;
 
-use crate::limits::Latch;
+use crate::latch::Latch;
 
 /// A connection that stops in the middle of a request or a reply counts as active for this long.
 const PARTIAL_GRACE: Duration = Duration::from_secs(10);

@@ -8,8 +8,6 @@ use milena_probe::always;
 use milena_runtime::{BoxFuture, File};
 use milena_wire::{ApiKey, EncodeError, Message, Piece, frame};
 
-use crate::Request;
-
 /// A future for a reply. The reply is sent when it is ready and all earlier replies of the connection have
 /// been sent.
 pub type ReplyFuture = BoxFuture<'static, Reply>;
@@ -113,12 +111,6 @@ pub struct Ticket {
     pub version: i16,
     /// The correlation id of the request.
     pub correlation_id: i32,
-}
-
-impl From<&Request> for Ticket {
-    fn from(request: &Request) -> Ticket {
-        request.ticket()
-    }
 }
 
 /// An encoded reply with its length field.

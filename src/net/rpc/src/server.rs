@@ -12,7 +12,7 @@ use milena_types::Instant;
 
 use crate::authentication::{Authenticator, Established};
 use crate::connection::{self, End};
-use crate::limits::Latch;
+use crate::latch::Latch;
 use crate::log_limiter::LogLimiter;
 use crate::open_connections::{ConnectionId, OpenConnection, Scope};
 use crate::quotas::{Full, Pace, QuotaPermit};

@@ -119,3 +119,9 @@ impl Request {
         Ticket { key: self.key, version: self.version, correlation_id: self.correlation_id }
     }
 }
+
+impl From<&Request> for Ticket {
+    fn from(request: &Request) -> Ticket {
+        request.ticket()
+    }
+}

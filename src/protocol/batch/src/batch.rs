@@ -7,7 +7,7 @@ use milena_types::{LeaderEpoch, Offset, Timestamp};
 
 use crate::crc::{crc32c, crc32c_of_two};
 use crate::header::CRC_COVERS_FROM;
-use crate::{BatchError, BatchHeader, HEADER_LEN, Limits, PREFIX, Records, TimestampType};
+use crate::{BatchError, BatchHeader, HEADER_LEN, PREFIX, TimestampType};
 
 /// The bytes that `placed_at` replaces: base offset, length and leader epoch. The CRC does not cover them.
 const PLACE_LEN: usize = 16;
@@ -55,12 +55,6 @@ impl Batch {
         } else {
             Err(BatchError::Crc { stored: self.header.crc, computed })
         }
-    }
-
-    /// The records, decompressed within `limits` if needed. Keys and values are slices of the batch or of one
-    /// decompressed buffer.
-    pub fn records(&self, limits: &Limits) -> Result<Records, BatchError> {
-        Records::of(self, limits)
     }
 
     /// The bytes after the header, compressed or not.

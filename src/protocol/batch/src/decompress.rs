@@ -7,17 +7,15 @@ use zstd::zstd_safe;
 
 use crate::compression::{Codecs, Reading};
 use crate::lz4_frame::{self, HeaderChecksum};
-use crate::{BatchError, Compression, Header, gzip, snappy};
+use crate::{BatchError, Compression, gzip, snappy};
 
 /// The maximum decompressed size of a batch's records that Milena reads. Topics cannot accept more, whatever
 /// their `max.decompressed.message.bytes`.
 pub const DECOMPRESSED_MAX: usize = 256 * 1024 * 1024;
 
-/// The maximum number of headers in a record. Two bytes of payload become a whole [`Header`] in memory, and
+/// The maximum number of headers in a record. Two bytes of payload become a whole `Header` in memory, and
 /// the headers of a record must not take more memory than a batch may.
 pub(crate) const HEADERS_MAX: usize = 4 * 1024 * 1024;
-
-const _: () = assert!(HEADERS_MAX * size_of::<Header>() <= DECOMPRESSED_MAX);
 
 /// The buffer size for decompression.
 pub(crate) const WINDOW: usize = 64 * 1024;

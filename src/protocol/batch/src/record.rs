@@ -4,6 +4,7 @@
 use bytes::Bytes;
 use milena_types::{Offset, Timestamp};
 
+use crate::decompress::{DECOMPRESSED_MAX, HEADERS_MAX};
 use crate::walk::{ENDS, Fault, InPlace, LONG_NUMBER, OUTSIDE, Source, TOO_MANY_HEADERS, number};
 use crate::{Batch, BatchError, Codecs, HEADER_LEN, Limits, TimestampType, varint};
 
@@ -18,6 +19,8 @@ pub struct Header {
     /// The value; may be null.
     pub value: Option<Bytes>,
 }
+
+const _: () = assert!(HEADERS_MAX * size_of::<Header>() <= DECOMPRESSED_MAX);
 
 /// A record.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,6 +48,14 @@ pub struct Records {
     /// memory.
     headers_max: usize,
     done: bool,
+}
+
+impl Batch {
+    /// The records, decompressed within `limits` if needed. Keys and values are slices of the batch or of one
+    /// decompressed buffer.
+    pub fn records(&self, limits: &Limits) -> Result<Records, BatchError> {
+        Records::of(self, limits)
+    }
 }
 
 impl Records {

@@ -1,5 +1,4 @@
-//! The resource of a DescribeConfigs request: a topic, a group, this broker or all brokers. The values are in
-//! the parent module.
+//! The resource of a DescribeConfigs request: a topic, a group, this broker or all brokers.
 
 use milena_types::NodeId;
 
