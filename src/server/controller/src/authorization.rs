@@ -3,25 +3,10 @@
 //! active controller checks the requests that it decides once more, with its own image.
 
 use milena_metadata::{ApiError, Image, Requester, check_api, cluster_operation};
-use milena_rpc::{Reply, Request};
+use milena_rpc::Request;
 use milena_security::acl::{Access, Authorizer, DenialLimit, Outcome, audit};
 use milena_types::{ErrorCode, Instant, Offset};
-use milena_wire::messages::add_raft_voter_response::AddRaftVoterResponse;
-use milena_wire::messages::begin_quorum_epoch_response::BeginQuorumEpochResponse;
-use milena_wire::messages::describe_acls_response::DescribeAclsResponse;
-use milena_wire::messages::describe_cluster_response::DescribeClusterResponse;
-use milena_wire::messages::describe_quorum_response::DescribeQuorumResponse;
-use milena_wire::messages::describe_user_scram_credentials_response::DescribeUserScramCredentialsResponse;
-use milena_wire::messages::end_quorum_epoch_response::EndQuorumEpochResponse;
-use milena_wire::messages::envelope_response::EnvelopeResponse;
-use milena_wire::messages::fetch_response::FetchResponse;
-use milena_wire::messages::fetch_snapshot_response::FetchSnapshotResponse;
-use milena_wire::messages::remove_raft_voter_response::RemoveRaftVoterResponse;
-use milena_wire::messages::update_raft_voter_response::UpdateRaftVoterResponse;
-use milena_wire::messages::vote_response::VoteResponse;
 use milena_wire::{ApiKey, Str};
-
-use crate::{handler, messages};
 
 /// The authorizer of a controller.
 pub(crate) struct Authorization {
@@ -73,42 +58,6 @@ pub(crate) fn requester_of(request: &Request) -> Requester {
     }
 }
 
-/// The reply to a request that was not admitted.
-pub(crate) fn refusal(request: &Request, error: &ApiError) -> Reply {
-    let (error_code, error_message) = (error.code.code(), Some(Str::copy_from(&error.message)));
-    macro_rules! reply {
-        ($response:ident { $($field:ident),* }) => {
-            Reply::of(request, &$response { $($field,)* ..Default::default() })
-        };
-    }
-    let unreadable = |error: milena_wire::DecodeError| Reply::Close { reason: error.to_string() };
-    match request.key {
-        ApiKey::Vote => reply!(VoteResponse { error_code }),
-        ApiKey::BeginQuorumEpoch => reply!(BeginQuorumEpochResponse { error_code }),
-        ApiKey::EndQuorumEpoch => reply!(EndQuorumEpochResponse { error_code }),
-        ApiKey::Fetch => reply!(FetchResponse { error_code }),
-        ApiKey::FetchSnapshot => reply!(FetchSnapshotResponse { error_code }),
-        ApiKey::UpdateRaftVoter => reply!(UpdateRaftVoterResponse { error_code }),
-        ApiKey::Envelope => reply!(EnvelopeResponse { error_code }),
-        ApiKey::DescribeQuorum => reply!(DescribeQuorumResponse { error_code, error_message }),
-        ApiKey::AddRaftVoter => reply!(AddRaftVoterResponse { error_code, error_message }),
-        ApiKey::RemoveRaftVoter => reply!(RemoveRaftVoterResponse { error_code, error_message }),
-        ApiKey::DescribeCluster => reply!(DescribeClusterResponse { error_code, error_message }),
-        ApiKey::DescribeAcls => reply!(DescribeAclsResponse { error_code, error_message }),
-        ApiKey::DescribeUserScramCredentials => {
-            reply!(DescribeUserScramCredentialsResponse { error_code, error_message })
-        }
-        ApiKey::DescribeConfigs => request.decode().map_or_else(unreadable, |body| {
-            Reply::of(request, &handler::describe_configs::refused(&body, error))
-        }),
-        key if milena_metadata::Request::KEYS.contains(&key) => messages::decode(request)
-            .map_or_else(unreadable, |decoded| {
-                messages::encode(request.ticket(), decoded.error_reply(error))
-            }),
-        _ => Reply::Close { reason: error.message.clone() },
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use milena_security::acl::{AclBinding, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType};
@@ -117,7 +66,7 @@ mod tests {
     use milena_wire::metadata_record::MetadataRecord;
 
     use super::*;
-    use crate::ControllerService;
+    use crate::apis;
 
     fn admit(
         authorization: &mut Authorization,
@@ -170,7 +119,7 @@ mod tests {
             let mut authorization = Authorization::new(Authorizer::new([], false));
             let image = image(operation);
             let mut is_admitted = |user, key| admit(&mut authorization, (&image, Some(8)), user, key).is_ok();
-            let served = ApiKey::ALL.iter().filter(|key| ControllerService::versions(**key).is_some());
+            let served = ApiKey::ALL.iter().filter(|key| apis::versions(**key).is_some());
             let opened = served.filter(|key| is_admitted("node", **key) && !is_admitted("ann", **key));
             opened.map(|key| key.name()).collect::<Vec<_>>().join(" ")
         };

@@ -15,9 +15,9 @@ use milena_runtime::{Lane, Runtime, Shared, select};
 use milena_types::{ErrorCode, Instant, Offset};
 
 use crate::ControllerService;
+use crate::handler::Outcome;
 use crate::messages::is_forwarded;
 use crate::port::{LeaderInfo, LocalController};
-use crate::service::Outcome;
 
 mod call;
 #[cfg(test)]

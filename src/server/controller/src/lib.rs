@@ -23,6 +23,7 @@
 //! `messages.rs` maps Kafka's messages to requests and replies, and `authorization.rs` admits them.
 
 mod active_controller;
+mod apis;
 mod authorization;
 mod broker_liveness;
 mod channel;
@@ -34,6 +35,7 @@ mod port;
 mod principal_data;
 mod registration;
 mod service;
+mod service_config;
 mod shell;
 #[cfg(test)]
 mod tests;
@@ -51,7 +53,8 @@ use milena_types::NodeId;
 use broker_liveness::BrokerLiveness;
 use port::Log;
 pub use registration::{Registration, register};
-pub use service::{ControllerService, ServiceConfig};
+pub use service::ControllerService;
+pub use service_config::ServiceConfig;
 use shell::Shell;
 
 /// The maximum number of requests that wait for a decision. Further callers must wait.

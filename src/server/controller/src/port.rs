@@ -8,7 +8,7 @@ use milena_runtime::BoxFuture;
 use milena_types::{Instant, LeaderEpoch, NodeId, Offset, Timestamp};
 use milena_wire::metadata_record::MetadataRecord;
 
-use crate::service::Outcome;
+use crate::handler::Outcome;
 use crate::{Answer, ControllerService};
 
 /// The metadata log.

@@ -5,57 +5,30 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_config::Settings;
 use milena_metadata::{ApiError, CommittedReply, Request as Decision, Requester};
 use milena_metalog::{MetaLog, RpcPort};
 use milena_rpc::{Call, Reply, ReplyFuture, Request, Service};
 use milena_runtime::{BoxFuture, Runtime, SecurityProtocol, Shared};
 use milena_security::Principal;
-use milena_security::acl::{Access, Authorizer};
+use milena_security::acl::Access;
 use milena_security::sasl::Credentials;
-use milena_types::{ErrorCode, HighWatermark, NodeId};
+use milena_types::{ErrorCode, HighWatermark};
 use milena_wire::ApiKey;
 
-use crate::authorization::{Authorization, refusal, requester_of};
-use crate::{Controller, NotController, duplicate_node_id, handler, kraft_version, messages};
-
-/// The configuration of the service.
-#[derive(Clone, Debug)]
-pub struct ServiceConfig {
-    /// The cluster id.
-    pub cluster_id: String,
-    /// This node.
-    pub node_id: NodeId,
-    /// The node's properties.
-    pub settings: Settings,
-    /// The authorizer, which the [`Controller`] must have as well.
-    pub authorizer: Option<Authorizer>,
-}
+use crate::authorization::{Authorization, requester_of};
+use crate::handler::Outcome;
+use crate::handler::refusal::refusal;
+use crate::service_config::ServiceConfig;
+use crate::{Controller, NotController, apis, duplicate_node_id, handler, kraft_version, messages};
 
 /// The service of a controller.
 pub struct ControllerService {
-    pub(crate) config: ServiceConfig,
-    pub(crate) controller: Controller,
+    config: ServiceConfig,
+    controller: Controller,
     runtime: Runtime,
     authorization: Option<Shared<Authorization>>,
     metalog: MetaLog,
     port: RpcPort,
-}
-
-/// The result of a request.
-pub(crate) enum Outcome {
-    /// The reply.
-    Reply(Reply),
-    /// This node is not the active controller. The reply contains that error.
-    NotController(Reply),
-}
-
-impl Outcome {
-    fn reply(self) -> Reply {
-        match self {
-            Outcome::Reply(reply) | Outcome::NotController(reply) => reply,
-        }
-    }
 }
 
 impl ControllerService {
@@ -83,23 +56,6 @@ impl ControllerService {
         Arc::new(self.controller.clone())
     }
 
-    /// The supported versions of `key`.
-    pub(crate) fn versions(key: ApiKey) -> Option<RangeInclusive<i16>> {
-        let is_own = Decision::KEYS.contains(&key)
-            || matches!(
-                key,
-                ApiKey::ApiVersions
-                    | ApiKey::DescribeCluster
-                    | ApiKey::DescribeConfigs
-                    | ApiKey::Envelope
-                    | ApiKey::DescribeAcls
-                    | ApiKey::DescribeUserScramCredentials
-                    | ApiKey::SaslHandshake
-                    | ApiKey::SaslAuthenticate
-            );
-        if is_own { Some(key.versions()) } else { milena_metalog::supports(key) }
-    }
-
     /// Requests a decision of this node's controller; see [`Controller::call`].
     pub async fn call(
         &self,
@@ -114,11 +70,6 @@ impl ControllerService {
             Some(update) => kraft_version::update(&self.controller, &self.metalog, update, requester).await,
             None => self.controller.call(request, requester).await,
         }
-    }
-
-    /// The known level of `kraft.version`.
-    pub(crate) fn kraft_version(&self) -> i16 {
-        self.metalog.kraft_version()
     }
 
     /// Answers a request of this node's client, if this node is the active controller.
@@ -154,7 +105,9 @@ impl ControllerService {
     pub(crate) async fn outcome(&self, request: Request, client: Option<Requester>) -> Outcome {
         match request.key {
             ApiKey::ApiVersions => {
-                return Outcome::Reply(handler::api_versions::answer(self, &request).await);
+                let reply =
+                    handler::api_versions::answer(&self.config, &self.controller, &self.metalog, &request);
+                return Outcome::Reply(reply.await);
             }
             ApiKey::SaslHandshake | ApiKey::SaslAuthenticate => {
                 return Outcome::Reply(handler::sasl::answer(&request));
@@ -168,16 +121,26 @@ impl ControllerService {
         match request.key {
             ApiKey::DescribeCluster => {
                 let active = self.metalog.leadership().leader;
-                Outcome::Reply(handler::describe_cluster::answer(self, &access, active, &request).await)
+                let reply = handler::describe_cluster::answer(
+                    &self.config,
+                    &self.controller,
+                    &access,
+                    active,
+                    &request,
+                );
+                Outcome::Reply(reply.await)
             }
             ApiKey::DescribeConfigs => {
-                Outcome::Reply(handler::describe_configs::answer(self, &access, &request).await)
+                let reply =
+                    handler::describe_configs::answer(&self.config, &self.controller, &access, &request);
+                Outcome::Reply(reply.await)
             }
             ApiKey::DescribeAcls | ApiKey::DescribeUserScramCredentials => {
-                Outcome::Reply(handler::describe_security::answer(self, &request).await)
+                let reply = handler::describe_security::answer(&self.config, &self.controller, &request);
+                Outcome::Reply(reply.await)
             }
             key if Decision::KEYS.contains(&key) => self.decide(&request, client).await,
-            key if is_leaders(key) && !self.leads() => {
+            key if apis::is_leaders(key) && !self.leads() => {
                 Outcome::NotController(milena_metalog::serve(&self.metalog, &self.port, request).await)
             }
             _ => Outcome::Reply(milena_metalog::serve(&self.metalog, &self.port, request).await),
@@ -218,9 +181,13 @@ impl ControllerService {
         if request.key != ApiKey::Envelope {
             return self.outcome(request, None).await.reply();
         }
-        match self.admit(&request, None).await {
-            Ok(_) => handler::envelope::answer(&self, request).await,
-            Err(refused) => refused.reply(),
+
+        if let Err(refused) = self.admit(&request, None).await {
+            return refused.reply();
+        }
+        match handler::envelope::unwrap(&request) {
+            Ok((inner, client)) => handler::envelope::wrap(&request, self.outcome(inner, Some(client)).await),
+            Err(reply) => reply,
         }
     }
 }
@@ -241,11 +208,6 @@ fn is_authenticated(request: &Request) -> bool {
     }
 }
 
-/// Whether only the leader of the quorum can answer. Tools send these requests through any broker.
-pub(crate) fn is_leaders(key: ApiKey) -> bool {
-    matches!(key, ApiKey::DescribeQuorum | ApiKey::AddRaftVoter | ApiKey::RemoveRaftVoter)
-}
-
 /// The service as `rpc` needs it.
 pub(crate) struct Served(pub Arc<ControllerService>);
 
@@ -258,7 +220,7 @@ impl ControllerService {
 
 impl Service for Served {
     fn supports(&self, key: ApiKey) -> Option<RangeInclusive<i16>> {
-        ControllerService::versions(key)
+        apis::versions(key)
     }
 
     fn call<'a>(&'a self, request: Request) -> BoxFuture<'a, Call> {
@@ -269,22 +231,5 @@ impl Service for Served {
         let is_decided = Decision::KEYS.contains(&key) || key == ApiKey::Envelope;
         let call = if is_decided { Call::pipelined(reply) } else { Call::barrier(reply) };
         Box::pin(std::future::ready(call))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use milena_wire::ApiListener;
-
-    use super::*;
-
-    #[test]
-    fn all_served_apis_belong_to_controllers() {
-        let served: Vec<ApiKey> =
-            ApiKey::ALL.iter().copied().filter(|key| ControllerService::versions(*key).is_some()).collect();
-        assert!(served.len() > 15, "{served:?}");
-        for key in served {
-            assert!(key.is_served_by(ApiListener::Controller), "{key} is not a controller API");
-        }
     }
 }

@@ -18,7 +18,7 @@ use milena_security::sasl::TokenKey;
 use milena_wire::messages::user_scram_credential_record::UserScramCredentialRecord;
 use milena_wire::metadata_record::MetadataRecord;
 
-use crate::node::StartError;
+use crate::error::StartError;
 use crate::quorum::{Member, controller_listener};
 use crate::rules::TopicRules;
 

@@ -4,6 +4,7 @@
 mod cluster_check;
 mod controllers;
 mod data_directory;
+mod error;
 mod format;
 mod listeners;
 mod node;
@@ -11,14 +12,16 @@ mod quorum;
 mod rules;
 mod sasl;
 mod security;
+mod service_principals;
 pub mod services;
 mod tls_stores;
 
 pub use data_directory::DirectoryError;
+pub use error::StartError;
 pub use format::{
     Format, FormatError, FormatOutcome, Formatted, Formatting, InitialController, format, format_new,
 };
-pub use node::{Node, StartError};
+pub use node::Node;
 
 /// The supported levels of `kraft.version`.
 const KRAFT_VERSIONS: (i16, i16) = (0, 1);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use milena_config::{Listener, ServerConfig};
 use milena_runtime::{Runtime, io};
 
-use crate::StartError;
+use crate::error::StartError;
 
 /// The longest time for the look-up of this machine's name.
 const NAME_LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);

@@ -19,7 +19,7 @@ use milena_config::{Endpoint, Listener, ServerConfig};
 use milena_controller::ControllerService;
 use milena_log::meta_properties::MetaProperties;
 use milena_log::{LogError, RecoveryPoints};
-use milena_metalog::{MetaLog, MetaLogError};
+use milena_metalog::MetaLog;
 use milena_rpc::{
     ClientSecurity, ConnectionLimits, ConnectionQuotas, Limits, RequestMemory, Server, Service,
 };
@@ -29,54 +29,17 @@ use milena_security::sasl::Credentials;
 
 use crate::cluster_check;
 use crate::controllers::{self, AnyController, OwnController};
-use crate::data_directory::{self, DirectoryError, NodeDirectories, NodeDirectory};
+use crate::data_directory::{self, NodeDirectories, NodeDirectory};
+use crate::error::StartError;
 use crate::listeners::{self, Listeners};
 use crate::quorum::{self, Member};
 use crate::security::{self, BrokerCredentials, NodeSecurity};
+use crate::service_principals::with_service_principals;
 
 /// How long the controller may take for the controlled shutdown of the broker.
 const SHUTDOWN_PATIENCE: Duration = Duration::from_secs(5);
 /// The minimum interval between writes of the recovery points.
 const CHECKPOINT_INTERVAL_MIN: Duration = Duration::from_millis(1);
-
-/// The reason why a node did not start.
-#[derive(Debug, thiserror::Error)]
-pub enum StartError {
-    /// The port is in use, or the address does not belong to this machine.
-    #[error("cannot listen on {address}: {reason}")]
-    Listen {
-        /// The address.
-        address: String,
-        /// The system's error.
-        reason: String,
-    },
-    /// The address for other nodes is unknown.
-    #[error(
-        "this node cannot advertise its address, because its host name is unknown: set advertised.listeners ({0})"
-    )]
-    NoName(String),
-    /// The configuration needs a feature that is not supported.
-    #[error("{0}")]
-    NotYet(String),
-    /// A key store, a login or another security setting cannot be used.
-    #[error("{0}")]
-    Security(String),
-    /// A log directory cannot be used.
-    #[error("{0}")]
-    Directory(#[from] DirectoryError),
-    /// The recovery points cannot be read.
-    #[error("{0}")]
-    Log(#[from] LogError),
-    /// The metadata log cannot be recovered.
-    #[error("{0}")]
-    MetaLog(#[from] MetaLogError),
-    /// The configured controllers belong to another cluster.
-    #[error("{0}")]
-    WrongCluster(String),
-    /// The controller has rejected the broker.
-    #[error("{0}")]
-    Refused(String),
-}
 
 /// A running node.
 pub struct Node {
@@ -184,8 +147,7 @@ impl Node {
         quotas: ConnectionQuotas,
     ) {
         self.reloading = self.security.stores.follow(&broker).await;
-        let service =
-            crate::services::with_service_principals(Arc::new(BrokerService(broker.clone())), config);
+        let service = with_service_principals(Arc::new(BrokerService(broker.clone())), config);
         let credentials: Arc<dyn Credentials> = Arc::new(BrokerCredentials(broker.clone()));
         let shared = limits(config, Lane::Data, quotas);
         self.servers = serve(runtime, config, bound, &service, &shared, (&self.security, &credentials));

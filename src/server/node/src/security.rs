@@ -11,7 +11,7 @@ use milena_runtime::Runtime;
 use milena_security::sasl::{Credentials, DelegationToken, SaslServer, ScramCredential, ScramMechanism};
 use milena_tls::{TlsAcceptor, TlsConnector};
 
-use crate::StartError;
+use crate::error::StartError;
 use crate::listeners::Listeners;
 use crate::quorum::{controller_listener, has_other_controllers};
 use crate::sasl::NodeSasl;

@@ -5,32 +5,23 @@
 //! connects as this broker does, and names itself in its client id. Either way it acts as `Service:NAME`.
 
 use std::collections::BTreeMap;
-use std::net::{IpAddr, SocketAddr};
-use std::ops::RangeInclusive;
+use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use milena_broker::BrokerService;
-use milena_client::SERVICE_CLIENT_ID;
 use milena_config::{
     ClientSecuritySettings, HttpAuthentication, ListenerSecuritySettings, Secret, ServerConfig,
 };
-use milena_rpc::{
-    Call, ClientSecurity, ConnectionInfo, Limits, ListenerSecurity, Request, SaslListener, Server, Service,
-};
-use milena_runtime::{BoxFuture, Runtime, SecurityProtocol};
-use milena_security::acl::SERVICE_KIND;
+use milena_rpc::{ClientSecurity, Limits, ListenerSecurity, SaslListener, Server, Service};
+use milena_runtime::{Runtime, SecurityProtocol};
 use milena_security::sasl::{Credentials, NoCredentials, SaslServer, ServerParts};
-use milena_security::{Identity, Principal};
 use milena_tls::TlsConnector;
-use milena_wire::{ApiKey, Str};
 
 use crate::Node;
 use crate::sasl::NodeSasl;
 use crate::security::BrokerCredentials;
+use crate::service_principals::{NAMES, for_own_services};
 
-/// The names of the services.
-const NAMES: [&str; 3] = ["registry", "connect", "sql"];
 const LOOPBACK: &str = "127.0.0.1";
 const LOGIN_BYTES_MAX: usize = 4096;
 
@@ -101,10 +92,9 @@ impl ServiceListeners {
             Ok::<_, String>(milena_rpc::serve_secured(runtime, name, listener, service, limits, security))
         };
         let secrets = BTreeMap::from_iter(NAMES.map(|name| (name, new_secret(runtime))));
-        let named = Arc::new(Named { inner: service.clone(), proof: Proof::Login });
+        let named = for_own_services(service.clone());
         // under the name of the inter-broker listener, so that metadata has addresses that this machine can reach
-        let services =
-            serve(&config.inter_broker_listener_name, named as Arc<dyn Service>, logins(&secrets)?).await?;
+        let services = serve(&config.inter_broker_listener_name, named, logins(&secrets)?).await?;
         let of_users =
             user_listener(config).filter(|_| config.http.authentication != HttpAuthentication::None);
         let credentials: Arc<dyn Credentials> = Arc::new(BrokerCredentials(broker.clone()));
@@ -149,103 +139,4 @@ fn logins(secrets: &BTreeMap<&str, Secret>) -> Result<SaslListener, String> {
         max_receive_bytes: LOGIN_BYTES_MAX,
         max_reauth: BTreeMap::new(),
     })
-}
-
-/// `service`, at which the services of other nodes have their own principals. Without an authorizer that is `service`.
-pub(crate) fn with_service_principals(service: Arc<dyn Service>, config: &ServerConfig) -> Arc<dyn Service> {
-    let Some(authorizer) = &config.security.authorizer else { return service };
-    let (listener, super_users) = (config.inter_broker_listener_name.clone(), authorizer.super_users.clone());
-    Arc::new(Named { inner: service, proof: Proof::Broker { listener, super_users } })
-}
-
-/// What shows that a request comes from a service.
-enum Proof {
-    /// Only services can log in, each under its name.
-    Login,
-    /// A super user on the inter-broker listener names the service in its client id. It gains no permission by that.
-    Broker { listener: String, super_users: Vec<String> },
-}
-
-impl Proof {
-    /// The name of the service, and the client id without it.
-    fn service<'r>(&self, connection: &'r ConnectionInfo, client_id: &'r str) -> Option<(&'r str, &'r str)> {
-        let principal = &connection.identity.principal;
-        let (name, rest) = match self {
-            Proof::Login => (principal.name(), client_id),
-            Proof::Broker { listener, super_users } => {
-                let named = client_id.strip_prefix(SERVICE_CLIENT_ID)?.split_once(':')?;
-                let is_super_user = super_users.iter().any(|user| user == principal.as_str());
-                (is_super_user && connection.listener == *listener && !connection.identity.is_token)
-                    .then_some(named)?
-            }
-        };
-        (connection.is_authenticated && NAMES.contains(&name)).then_some((name, rest))
-    }
-}
-
-struct Named {
-    inner: Arc<dyn Service>,
-    proof: Proof,
-}
-
-impl Service for Named {
-    fn supports(&self, key: ApiKey) -> Option<RangeInclusive<i16>> {
-        self.inner.supports(key)
-    }
-
-    fn call<'a>(&'a self, mut request: Request) -> BoxFuture<'a, Call> {
-        let client_id = request.client_id.as_deref().unwrap_or_default();
-        if let Some((name, client_id)) = self.proof.service(&request.connection, client_id) {
-            let identity = Identity::of(Principal::new(SERVICE_KIND, name));
-            request.client_id = Some(Str::copy_from(client_id));
-            request.connection = Arc::new(request.connection.with_identity(identity));
-        }
-        self.inner.call(request)
-    }
-
-    fn admits(&self, peer: IpAddr) -> Result<(), Duration> {
-        match self.proof {
-            Proof::Login => Ok(()),
-            Proof::Broker { .. } => self.inner.admits(peer),
-        }
-    }
-
-    fn connected(&self, connection: &Arc<ConnectionInfo>) {
-        self.inner.connected(connection);
-    }
-
-    fn disconnected(&self, connection: &Arc<ConnectionInfo>) {
-        self.inner.disconnected(connection);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use milena_runtime::ConnectionSecurity;
-
-    use super::*;
-
-    #[test]
-    fn only_a_super_user_on_the_inter_broker_listener_can_name_a_service() {
-        let proof =
-            Proof::Broker { listener: "INTERNAL".to_owned(), super_users: vec!["User:broker".to_owned()] };
-        let service = |user: &str, listener: &str, client_id: &str| {
-            let address = SocketAddr::from(([127, 0, 0, 1], 1));
-            let connection = ConnectionInfo {
-                id: 1,
-                peer: address,
-                local: address,
-                security: ConnectionSecurity::PLAINTEXT,
-                listener: listener.to_owned(),
-                identity: Identity::of(Principal::user(user)),
-                is_authenticated: true,
-                mute: Default::default(),
-            };
-            proof.service(&connection, client_id).map(|(name, rest)| format!("{name} {rest}"))
-        };
-        assert_eq!(service("broker", "INTERNAL", "milena-service:sql:a:b").as_deref(), Some("sql a:b"));
-        assert_eq!(service("ann", "INTERNAL", "milena-service:sql:a"), None);
-        assert_eq!(service("broker", "EXTERNAL", "milena-service:sql:a"), None);
-        assert_eq!(service("broker", "INTERNAL", "milena-service:other:a"), None);
-    }
 }

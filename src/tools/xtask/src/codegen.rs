@@ -6,6 +6,7 @@ mod field;
 mod message;
 mod pair;
 mod schema;
+mod shape;
 mod table;
 mod text;
 

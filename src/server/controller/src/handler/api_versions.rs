@@ -2,16 +2,23 @@
 //! (KIP-1242), and another cluster is also logged.
 
 use milena_metadata::{add_features, has_valid_software_names};
+use milena_metalog::MetaLog;
 use milena_rpc::{Reply, Request};
 use milena_types::ErrorCode;
 use milena_wire::ApiKey;
 use milena_wire::messages::api_versions_request::ApiVersionsRequest;
 use milena_wire::messages::api_versions_response::{ApiVersion, ApiVersionsResponse};
 
-use crate::service::ControllerService;
+use crate::service_config::ServiceConfig;
+use crate::{Controller, apis};
 
 /// Answers ApiVersions.
-pub(crate) async fn answer(service: &ControllerService, request: &Request) -> Reply {
+pub(crate) async fn answer(
+    config: &ServiceConfig,
+    controller: &Controller,
+    metalog: &MetaLog,
+    request: &Request,
+) -> Reply {
     let body: ApiVersionsRequest = match request.decode() {
         Ok(body) => body,
         Err(error) => return Reply::Close { reason: error.to_string() },
@@ -22,10 +29,10 @@ pub(crate) async fn answer(service: &ControllerService, request: &Request) -> Re
     if !has_valid_software_names(request.version, &body) {
         return error_response(ErrorCode::InvalidRequest);
     }
-    if is_misrouted(service, request, &body) {
+    if is_misrouted(config, request, &body) {
         return error_response(ErrorCode::RebootstrapRequired);
     }
-    let served = ApiKey::ALL.iter().filter_map(|key| Some((key, ControllerService::versions(*key)?)));
+    let served = ApiKey::ALL.iter().filter_map(|key| Some((key, apis::versions(*key)?)));
     let version = |(key, versions): (&ApiKey, std::ops::RangeInclusive<i16>)| ApiVersion {
         api_key: key.code(),
         min_version: *versions.start(),
@@ -33,8 +40,8 @@ pub(crate) async fn answer(service: &ControllerService, request: &Request) -> Re
         ..Default::default()
     };
     let response = ApiVersionsResponse { api_keys: served.map(version).collect(), ..Default::default() };
-    let (request_version, kraft_version) = (request.version, service.kraft_version());
-    let response = service.controller.read_summary(move |image| {
+    let (request_version, kraft_version) = (request.version, metalog.kraft_version());
+    let response = controller.read_summary(move |image| {
         let mut response = response;
         add_features(request_version, image, kraft_version, &mut response);
         response
@@ -42,8 +49,7 @@ pub(crate) async fn answer(service: &ControllerService, request: &Request) -> Re
     Reply::of(request, &response.await)
 }
 
-fn is_misrouted(service: &ControllerService, request: &Request, body: &ApiVersionsRequest) -> bool {
-    let own = &service.config;
+fn is_misrouted(own: &ServiceConfig, request: &Request, body: &ApiVersionsRequest) -> bool {
     let other_cluster = body.cluster_id.as_deref().filter(|cluster| *cluster != own.cluster_id);
     if let Some(theirs) = other_cluster {
         let (peer, ours) = (request.connection.peer, &own.cluster_id);

@@ -8,7 +8,8 @@ use milena_wire::Str;
 use milena_wire::messages::describe_cluster_request::DescribeClusterRequest;
 use milena_wire::messages::describe_cluster_response::{DescribeClusterBroker, DescribeClusterResponse};
 
-use crate::service::ControllerService;
+use crate::Controller;
+use crate::service_config::ServiceConfig;
 
 /// The endpoint type of controllers.
 const CONTROLLERS: i8 = 2;
@@ -17,7 +18,8 @@ const TYPE_SINCE: i16 = 1;
 
 /// Answers DescribeCluster. `active` is the active controller, if known.
 pub(crate) async fn answer(
-    service: &ControllerService,
+    config: &ServiceConfig,
+    controller: &Controller,
     access: &Access,
     active: Option<NodeId>,
     request: &Request,
@@ -37,13 +39,13 @@ pub(crate) async fn answer(
         return Reply::of(request, &response);
     }
     let listener = request.connection.listener.clone();
-    let brokers = service.controller.read_summary(move |image| controllers(image, &listener)).await;
+    let brokers = controller.read_summary(move |image| controllers(image, &listener)).await;
     let operations = body
         .include_cluster_authorized_operations
         .then(|| access.authorized_operations(ResourceType::Cluster, CLUSTER_NAME));
     let response = DescribeClusterResponse {
         endpoint_type: CONTROLLERS,
-        cluster_id: Str::copy_from(&service.config.cluster_id),
+        cluster_id: Str::copy_from(&config.cluster_id),
         controller_id: active.unwrap_or(NodeId::NONE).get(),
         brokers,
         cluster_authorized_operations: operations.unwrap_or(i32::MIN),

@@ -7,10 +7,16 @@ use milena_wire::Str;
 use milena_wire::messages::describe_configs_request::{DescribeConfigsRequest, DescribeConfigsResource};
 use milena_wire::messages::describe_configs_response::{DescribeConfigsResponse, DescribeConfigsResult};
 
-use crate::service::ControllerService;
+use crate::Controller;
+use crate::service_config::ServiceConfig;
 
 /// Answers DescribeConfigs.
-pub(crate) async fn answer(service: &ControllerService, access: &Access, request: &Request) -> Reply {
+pub(crate) async fn answer(
+    config: &ServiceConfig,
+    controller: &Controller,
+    access: &Access,
+    request: &Request,
+) -> Reply {
     let mut body: DescribeConfigsRequest = match request.decode() {
         Ok(body) => body,
         Err(error) => return Reply::Close { reason: error.to_string() },
@@ -21,9 +27,8 @@ pub(crate) async fn answer(service: &ControllerService, access: &Access, request
             check_config(access, Operation::DescribeConfigs, resource.resource_type, &resource.resource_name);
         checked.map_err(|error| denied.push(failed(resource, &error))).is_ok()
     });
-    let (node, settings) = (service.config.node_id, service.config.settings.clone());
-    let response =
-        service.controller.read(move |image| describe_configs(image, (node, &settings), &body)).await;
+    let (node, settings) = (config.node_id, config.settings.clone());
+    let response = controller.read(move |image| describe_configs(image, (node, &settings), &body)).await;
     response.map_or_else(
         || Reply::Close { reason: "the controller has ended".to_owned() },
         |mut response| {

@@ -4,16 +4,15 @@ use milena_metadata::{Image, acls_disabled, describe_acls, describe_scram_creden
 use milena_rpc::{Reply, Request};
 use milena_wire::ApiKey;
 
-use crate::service::ControllerService;
+use crate::Controller;
+use crate::service_config::ServiceConfig;
 
 /// Answers one of these requests, which was authorized.
-pub(crate) async fn answer(service: &ControllerService, request: &Request) -> Reply {
+pub(crate) async fn answer(config: &ServiceConfig, controller: &Controller, request: &Request) -> Reply {
     // a clone, because a large answer must not delay the readers that authorize heartbeats
-    let image = service.controller.read_summary(Image::clone).await;
+    let image = controller.read_summary(Image::clone).await;
     let reply = match request.key {
-        ApiKey::DescribeAcls if service.config.authorizer.is_none() => {
-            Ok(Reply::of(request, &acls_disabled()))
-        }
+        ApiKey::DescribeAcls if config.authorizer.is_none() => Ok(Reply::of(request, &acls_disabled())),
         ApiKey::DescribeAcls => {
             request.decode().map(|body| Reply::of(request, &describe_acls(&image, &body)))
         }

@@ -12,22 +12,22 @@ use milena_wire::messages::envelope_request::EnvelopeRequest;
 use milena_wire::messages::envelope_response::EnvelopeResponse;
 use milena_wire::{ApiKey, DecodeError};
 
+use super::Outcome;
+use crate::apis::{self, is_leaders};
 use crate::authorization::requester_of;
 use crate::messages::is_forwarded;
 use crate::principal_data::{decode_address, decode_identity};
-use crate::service::{ControllerService, Outcome, is_leaders};
 
-/// Answers an Envelope, whose sender was authorized.
-pub(crate) async fn answer(service: &ControllerService, request: Request) -> Reply {
-    let envelope: EnvelopeRequest = match request.decode() {
-        Ok(envelope) => envelope,
-        Err(error) => return Reply::Close { reason: error.to_string() },
-    };
-    let (inner, client) = match open(&request, envelope) {
-        Ok(opened) => opened,
-        Err(error) => return Reply::of(&request, &error_response(error)),
-    };
-    let response = match service.outcome(inner, Some(client)).await {
+/// The inner request of an Envelope whose sender was authorized, and its client. The error is the reply to an
+/// invalid Envelope.
+pub(crate) fn unwrap(request: &Request) -> Result<(Request, Requester), Reply> {
+    let envelope = request.decode().map_err(|error| Reply::Close { reason: error.to_string() })?;
+    open(request, envelope).map_err(|error| Reply::of(request, &error_response(error)))
+}
+
+/// The reply to the Envelope `request`, whose inner request had this `outcome`.
+pub(crate) fn wrap(request: &Request, outcome: Outcome) -> Reply {
+    let response = match outcome {
         Outcome::NotController(_) => error_response(ErrorCode::NotController),
         Outcome::Reply(Reply::Send(reply)) => match without_length(reply) {
             Some(data) => EnvelopeResponse { response_data: Some(data), ..Default::default() },
@@ -36,7 +36,7 @@ pub(crate) async fn answer(service: &ControllerService, request: Request) -> Rep
         // the body is invalid: this closes the client's connection, not that of the broker
         Outcome::Reply(_) => error_response(ErrorCode::InvalidRequest),
     };
-    Reply::of(&request, &response)
+    Reply::of(request, &response)
 }
 
 fn error_response(error: ErrorCode) -> EnvelopeResponse {
@@ -55,7 +55,7 @@ fn open(outer: &Request, envelope: EnvelopeRequest) -> Result<(Request, Requeste
     if !is_forwarded(key) && !is_leaders(key) {
         return Err(ErrorCode::InvalidRequest);
     }
-    let versions = ControllerService::versions(key).ok_or(ErrorCode::InvalidRequest)?;
+    let versions = apis::versions(key).ok_or(ErrorCode::InvalidRequest)?;
     if !versions.contains(&header.api_version) {
         return Err(ErrorCode::UnsupportedVersion);
     }

@@ -6,4 +6,23 @@ pub(crate) mod describe_cluster;
 pub(crate) mod describe_configs;
 pub(crate) mod describe_security;
 pub(crate) mod envelope;
+pub(crate) mod refusal;
 pub(crate) mod sasl;
+
+use milena_rpc::Reply;
+
+/// The result of a request.
+pub(crate) enum Outcome {
+    /// The reply.
+    Reply(Reply),
+    /// This node is not the active controller. The reply contains that error.
+    NotController(Reply),
+}
+
+impl Outcome {
+    pub(crate) fn reply(self) -> Reply {
+        match self {
+            Outcome::Reply(reply) | Outcome::NotController(reply) => reply,
+        }
+    }
+}

@@ -3,8 +3,8 @@
 
 use std::fmt::Write;
 
-use super::message::{default_value, has_tags, is_optional, live_fields};
 use super::schema::{Field, Message, Struct, Type, Versions};
+use super::shape::{default_value, has_tags, is_optional, live_fields};
 use super::text::{Condition, condition, field_name, local_name, number, scalar, scalar_size};
 
 /// Generates the code for one struct.

@@ -1,21 +1,12 @@
 //! Generates the Rust file of a message: its structs, their defaults, and their codec. rustfmt formats the
 //! output.
 
+use super::field::Lines;
 use std::fmt::Write;
 
-use super::field::Lines;
-use super::schema::{Field, Message, Struct, Type, Versions};
+use super::schema::{Field, Message, Struct, Versions};
+use super::shape::{default_value, has_tags, is_optional, live_fields};
 use super::text::{Condition, condition, doc, field_name, prose, rust_type, snake_case, version_words};
-
-/// The fields that exist in any version of the struct.
-pub fn live_fields(one: &Struct) -> Vec<&Field> {
-    one.fields.iter().filter(|field| !field.versions.and(one.versions).is_empty()).collect()
-}
-
-/// Whether the field may be null in any version. Its Rust type is then an `Option`.
-pub fn is_optional(field: &Field, possible: Versions) -> bool {
-    !field.nullable.and(field.versions).and(possible).is_empty() || field.default == "null"
-}
 
 /// The file of a message.
 pub fn file(message: &Message, source: &str) -> String {
@@ -170,57 +161,6 @@ fn field_doc(field: &Field, one: &Struct) -> String {
 fn capitalised(text: &str) -> String {
     let mut chars = text.chars();
     chars.next().map(|first| first.to_ascii_uppercase().to_string() + chars.as_str()).unwrap_or_default()
-}
-
-pub fn has_tags(message: &Message, one: &Struct) -> bool {
-    !message.flexible.and(one.versions).is_empty()
-}
-
-/// An expression for the default value of a field.
-pub fn default_value(field: &Field, possible: Versions) -> String {
-    let optional = is_optional(field, possible);
-    if field.default == "null" {
-        return "None".into();
-    }
-    let value = match &field.kind {
-        Type::Bool => if field.default == "true" { "true" } else { "false" }.into(),
-        Type::Float64 if field.default.is_empty() => "0.0".into(),
-        Type::Int8
-        | Type::Int16
-        | Type::Uint16
-        | Type::Int32
-        | Type::Uint32
-        | Type::Int64
-        | Type::Float64 => {
-            if field.default.is_empty() {
-                "0".into()
-            } else {
-                number(&field.default)
-            }
-        }
-        Type::Uuid => {
-            assert!(field.default.is_empty(), "{}: no definition gives a uuid as default", field.name);
-            "Uuid::ZERO".into()
-        }
-        Type::String if field.default.is_empty() => "Str::new()".into(),
-        Type::String => format!("Str::from_static({:?})", field.default),
-        Type::Bytes => "Bytes::new()".into(),
-        // Kafka's default for records is always null; if they may not be null, empty records are used
-        Type::Records if optional => return "None".into(),
-        Type::Records => "Records::new()".into(),
-        Type::Struct(name) => format!("{name}::default()"),
-        Type::Array(_) => "Vec::new()".into(),
-    };
-    if optional { format!("Some({value})") } else { value }
-}
-
-fn number(text: &str) -> String {
-    match text {
-        "2147483647" | "0x7fffffff" => "i32::MAX".into(),
-        "-2147483648" => "i32::MIN".into(),
-        "9223372036854775807" => "i64::MAX".into(),
-        _ => text.to_owned(),
-    }
 }
 
 /// Whether `#[derive(Default)]` gives Kafka's default values.
