@@ -18,7 +18,7 @@ mod tests {
     fn sites_and_marks_that_are_named_here_exist() {
         for (name, source) in [
             (HEARTBEAT_LEFT_OUT, include_str!("../../src/server/broker/src/lifecycle.rs")),
-            (DELAYING[0], include_str!("../../src/server/broker/src/handler/produce.rs")),
+            (DELAYING[0], include_str!("../../src/server/broker/src/handler/produce/mod.rs")),
             (DELAYING[1], include_str!("../../src/server/broker/src/replication/fetcher.rs")),
             (VOTERS_CHANGE, include_str!("../../src/rules/quorum/src/change.rs")),
             (TRUNCATION, include_str!("../../src/rules/quorum/src/fetch/take.rs")),

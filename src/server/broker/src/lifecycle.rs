@@ -16,8 +16,8 @@ use milena_wire::messages::broker_registration_request::{BrokerRegistrationReque
 use crate::broker_config::BrokerConfig;
 use crate::controller::client::ControllerClient;
 use crate::log_directories::LogDirectories;
-use crate::log_dirs::assignments::DirectoryReports;
 use crate::metadata_view::MetadataView;
+use crate::placement::assignments::DirectoryReports;
 use crate::registration::Registration;
 
 /// The first wait after a request that no controller answered.

@@ -11,7 +11,7 @@ use milena_security::acl::Access;
 use milena_wire::ApiKey;
 
 use crate::broker::Broker;
-use crate::handler;
+use crate::handler::{self, admin, fetch, groups, produce, transactions};
 
 /// The APIs served to clients.
 pub const SERVED: &[ApiKey] = &[
@@ -110,8 +110,8 @@ impl BrokerService {
         let broker = &self.0;
         let access = &broker.access(&request);
         match request.key {
-            ApiKey::Produce => Call::pipelined(handler::produce::handle(broker, access, request).await),
-            ApiKey::Fetch => handler::fetch::handle(broker, access, request).await,
+            ApiKey::Produce => Call::pipelined(produce::handle(broker, access, request).await),
+            ApiKey::Fetch => fetch::handle(broker, access, request).await,
             // open to every client
             ApiKey::ApiVersions => handler::api_versions::handle(broker, SERVED, request).await.into(),
             ApiKey::SaslHandshake | ApiKey::SaslAuthenticate => handler::sasl::handle(request).await.into(),
@@ -128,41 +128,47 @@ impl BrokerService {
                 handler::offset_for_leader_epoch::handle(broker, access, request).await
             }
             ApiKey::Metadata => handler::metadata::handle(broker, access, request).await,
-            ApiKey::DeleteRecords => handler::delete_records::handle(broker, access, request).await,
-            ApiKey::InitProducerId => handler::init_producer_id::handle(broker, access, request).await,
+            ApiKey::DeleteRecords => admin::delete_records::handle(broker, access, request).await,
+            ApiKey::InitProducerId => transactions::init_producer_id::handle(broker, access, request).await,
             ApiKey::AddPartitionsToTxn => {
-                handler::add_partitions_to_txn::handle(broker, access, request).await
+                transactions::add_partitions_to_txn::handle(broker, access, request).await
             }
-            ApiKey::AddOffsetsToTxn => handler::add_offsets_to_txn::handle(broker, access, request).await,
-            ApiKey::TxnOffsetCommit => handler::txn_offset_commit::handle(broker, access, request).await,
-            ApiKey::EndTxn => handler::end_txn::handle(broker, access, request).await,
-            ApiKey::WriteTxnMarkers => handler::write_txn_markers::handle(broker, access, request).await,
+            ApiKey::AddOffsetsToTxn => {
+                transactions::add_offsets_to_txn::handle(broker, access, request).await
+            }
+            ApiKey::TxnOffsetCommit => groups::txn_offset_commit::handle(broker, access, request).await,
+            ApiKey::EndTxn => transactions::end_txn::handle(broker, access, request).await,
+            ApiKey::WriteTxnMarkers => transactions::write_txn_markers::handle(broker, access, request).await,
             ApiKey::DescribeTransactions => {
-                handler::describe_transactions::handle(broker, access, request).await
+                transactions::describe_transactions::handle(broker, access, request).await
             }
-            ApiKey::ListTransactions => handler::list_transactions::handle(broker, access, request).await,
+            ApiKey::ListTransactions => {
+                transactions::list_transactions::handle(broker, access, request).await
+            }
             ApiKey::DescribeCluster => handler::describe_cluster::handle(broker, access, request).await,
             ApiKey::DescribeTopicPartitions => {
                 handler::describe_topic_partitions::handle(broker, access, request).await
             }
             ApiKey::AlterReplicaLogDirs => {
-                handler::alter_replica_log_dirs::handle(broker, access, request).await
+                admin::alter_replica_log_dirs::handle(broker, access, request).await
             }
-            ApiKey::DescribeLogDirs => handler::describe_log_dirs::handle(broker, access, request).await,
-            ApiKey::DescribeConfigs => handler::describe_configs::handle(broker, access, request).await,
+            ApiKey::DescribeLogDirs => admin::describe_log_dirs::handle(broker, access, request).await,
+            ApiKey::DescribeConfigs => admin::describe_configs::handle(broker, access, request).await,
             ApiKey::FindCoordinator => handler::find_coordinator::handle(broker, access, request).await,
-            ApiKey::DescribeProducers => handler::describe_producers::handle(broker, access, request).await,
+            ApiKey::DescribeProducers => {
+                transactions::describe_producers::handle(broker, access, request).await
+            }
             ApiKey::ListConfigResources
             | ApiKey::DescribeAcls
             | ApiKey::DescribeClientQuotas
             | ApiKey::DescribeUserScramCredentials => {
-                handler::describe_metadata::handle(broker, access, request).await
+                admin::describe_metadata::handle(broker, access, request).await
             }
             ApiKey::CreateDelegationToken
             | ApiKey::RenewDelegationToken
             | ApiKey::ExpireDelegationToken
             | ApiKey::DescribeDelegationToken => {
-                handler::delegation_tokens::handle(broker, access, request).await
+                admin::delegation_tokens::handle(broker, access, request).await
             }
             _ => self.answer_member(access, request).await,
         }
@@ -172,28 +178,28 @@ impl BrokerService {
     async fn answer_member(&self, access: &Access, request: Request) -> ReplyFuture {
         let broker = &self.0;
         match request.key {
-            ApiKey::JoinGroup => handler::join_group::handle(broker, access, request).await,
-            ApiKey::SyncGroup => handler::sync_group::handle(broker, access, request).await,
-            ApiKey::Heartbeat => handler::heartbeat::handle(broker, access, request).await,
-            ApiKey::LeaveGroup => handler::leave_group::handle(broker, access, request).await,
+            ApiKey::JoinGroup => groups::join_group::handle(broker, access, request).await,
+            ApiKey::SyncGroup => groups::sync_group::handle(broker, access, request).await,
+            ApiKey::Heartbeat => groups::heartbeat::handle(broker, access, request).await,
+            ApiKey::LeaveGroup => groups::leave_group::handle(broker, access, request).await,
             ApiKey::ConsumerGroupHeartbeat => {
-                handler::consumer_group_heartbeat::handle(broker, access, request).await
+                groups::consumer_group_heartbeat::handle(broker, access, request).await
             }
             ApiKey::ConsumerGroupDescribe => {
-                handler::consumer_group_describe::handle(broker, access, request).await
+                groups::consumer_group_describe::handle(broker, access, request).await
             }
-            ApiKey::OffsetCommit => handler::offset_commit::handle(broker, access, request).await,
-            ApiKey::OffsetFetch => handler::offset_fetch::handle(broker, access, request).await,
-            ApiKey::OffsetDelete => handler::offset_delete::handle(broker, access, request).await,
-            ApiKey::ListGroups => handler::list_groups::handle(broker, access, request).await,
+            ApiKey::OffsetCommit => groups::offset_commit::handle(broker, access, request).await,
+            ApiKey::OffsetFetch => groups::offset_fetch::handle(broker, access, request).await,
+            ApiKey::OffsetDelete => groups::offset_delete::handle(broker, access, request).await,
+            ApiKey::ListGroups => groups::list_groups::handle(broker, access, request).await,
             ApiKey::StreamsGroupHeartbeat => {
-                handler::streams_group_heartbeat::handle(broker, access, request).await
+                groups::streams_group_heartbeat::handle(broker, access, request).await
             }
             ApiKey::StreamsGroupDescribe => {
-                handler::streams_group_describe::handle(broker, access, request).await
+                groups::streams_group_describe::handle(broker, access, request).await
             }
-            ApiKey::DescribeGroups => handler::describe_groups::handle(broker, access, request).await,
-            ApiKey::DeleteGroups => handler::delete_groups::handle(broker, access, request).await,
+            ApiKey::DescribeGroups => groups::describe_groups::handle(broker, access, request).await,
+            ApiKey::DeleteGroups => groups::delete_groups::handle(broker, access, request).await,
             _ => self.forward(request).await,
         }
     }
@@ -202,28 +208,28 @@ impl BrokerService {
     async fn forward(&self, request: Request) -> ReplyFuture {
         let broker = &self.0;
         match request.key {
-            ApiKey::CreateTopics => handler::create_topics::handle(broker, request).await,
-            ApiKey::DeleteTopics => handler::delete_topics::handle(broker, request).await,
-            ApiKey::CreatePartitions => handler::create_partitions::handle(broker, request).await,
-            ApiKey::ElectLeaders => handler::elect_leaders::handle(broker, request).await,
-            ApiKey::UpdateFeatures => handler::update_features::handle(broker, request).await,
-            ApiKey::AlterConfigs => handler::alter_configs::handle(broker, request).await,
+            ApiKey::CreateTopics => admin::create_topics::handle(broker, request).await,
+            ApiKey::DeleteTopics => admin::delete_topics::handle(broker, request).await,
+            ApiKey::CreatePartitions => admin::create_partitions::handle(broker, request).await,
+            ApiKey::ElectLeaders => admin::elect_leaders::handle(broker, request).await,
+            ApiKey::UpdateFeatures => admin::update_features::handle(broker, request).await,
+            ApiKey::AlterConfigs => admin::alter_configs::handle(broker, request).await,
             ApiKey::IncrementalAlterConfigs => {
-                handler::alter_configs::handle_incremental(broker, request).await
+                admin::alter_configs::handle_incremental(broker, request).await
             }
             ApiKey::UnregisterBroker | ApiKey::UnregisterController => {
-                handler::unregister::handle(broker, request).await
+                admin::unregister::handle(broker, request).await
             }
             ApiKey::AlterPartitionReassignments | ApiKey::ListPartitionReassignments => {
-                handler::reassignments::handle(broker, request).await
+                admin::reassignments::handle(broker, request).await
             }
             ApiKey::DescribeQuorum | ApiKey::AddRaftVoter | ApiKey::RemoveRaftVoter => {
-                handler::pass_on::handle(broker, request).await
+                admin::pass_on::handle(broker, request).await
             }
             ApiKey::CreateAcls
             | ApiKey::DeleteAcls
             | ApiKey::AlterClientQuotas
-            | ApiKey::AlterUserScramCredentials => handler::alter_security::handle(broker, request).await,
+            | ApiKey::AlterUserScramCredentials => admin::alter_security::handle(broker, request).await,
             other => {
                 let reason = format!("{} is not served here", other.name());
                 Reply::Close { reason }.ready()

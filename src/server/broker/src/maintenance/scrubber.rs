@@ -11,9 +11,9 @@ use milena_probe::sometimes;
 use milena_runtime::{Lane, Runtime};
 
 use crate::log_directories::LogDirectories;
-use crate::log_dirs::assignments::DirectoryReports;
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
+use crate::placement::assignments::DirectoryReports;
 use crate::registration::Registration;
 use crate::snapshot::Hosted;
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use milena_log::names;
 use milena_types::{TopicIdPartition, TopicName};
 
-use crate::log_dirs::log_removal::LogRemoval;
+use crate::placement::log_removal::LogRemoval;
 use crate::replication::fetchers::Fetchers;
 use crate::snapshot::{Hosted, Snapshot};
 

@@ -1,5 +1,5 @@
 //! Replaces damaged logs: once no committed record depends on a replica, its log is deleted, and a new one is filled
-//! from the leader. `log_dirs/damaged_replicas.rs` decides when a damaged replica steps back.
+//! from the leader. `placement/damaged_replicas.rs` decides when a damaged replica steps back.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,11 +9,11 @@ use milena_probe::sometimes;
 use milena_runtime::{Lane, Runtime};
 use milena_types::{NodeId, TopicIdPartition};
 
-use crate::log_dirs::assignments::DirectoryReports;
-use crate::log_dirs::damaged_replicas::can_be_deleted;
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
 use crate::partition::condition::Repair;
+use crate::placement::assignments::DirectoryReports;
+use crate::placement::damaged_replicas::can_be_deleted;
 use crate::registration::Registration;
 use crate::replication::replica_removal::ReplicaRemoval;
 use crate::snapshot::{Hosted, Snapshot};

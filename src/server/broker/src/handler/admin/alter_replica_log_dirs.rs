@@ -1,0 +1,93 @@
+//! AlterReplicaLogDirs (KIP-113): starts to move replicas to other log directories of this node. It does not wait for
+//! the moves; DescribeLogDirs shows their progress.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation};
+use milena_types::{DirectoryId, ErrorCode, PartitionIndex, TopicIdPartition};
+use milena_wire::messages::alter_replica_log_dirs_request::AlterReplicaLogDirsRequest;
+use milena_wire::messages::alter_replica_log_dirs_response::{
+    AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult, AlterReplicaLogDirsResponse,
+};
+
+use crate::broker::Broker;
+use crate::handler::undecodable;
+use crate::snapshot::{Hosted, Snapshot};
+
+/// Answers.
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
+    let asked: AlterReplicaLogDirsRequest = match request.decode() {
+        Ok(asked) => asked,
+        Err(error) => return undecodable(&error),
+    };
+    let snapshot = broker.snapshot().await;
+    let allowed = access.check_cluster(Operation::Alter);
+    let (mut results, mut seen) = (Vec::new(), BTreeSet::new());
+    for dir in &asked.dirs {
+        let to = allowed.and_then(|()| directory(broker, &dir.path));
+        for topic in &dir.topics {
+            let mut partitions = Vec::new();
+            for index in &topic.partitions {
+                // once each, so that a small request cannot cause a large response
+                if !seen.insert((topic.name.as_bytes(), *index)) {
+                    continue;
+                }
+                let moved = match to {
+                    Ok(to) => start_move(broker, &snapshot, &topic.name, *index, to).await,
+                    Err(code) => Err(code),
+                };
+                let error_code = moved.err().unwrap_or(ErrorCode::None).code();
+                partitions.push(AlterReplicaLogDirPartitionResult {
+                    partition_index: *index,
+                    error_code,
+                    ..Default::default()
+                });
+            }
+            let topic_name = topic.name.detached();
+            results.push(AlterReplicaLogDirTopicResult { topic_name, partitions, ..Default::default() });
+        }
+    }
+    Reply::of(&request, &AlterReplicaLogDirsResponse { results, ..Default::default() }).ready()
+}
+
+/// The directory that DescribeLogDirs calls `path`.
+fn directory(broker: &Broker, path: &str) -> Result<DirectoryId, ErrorCode> {
+    let directories = &broker.directories;
+    let is_path = |one: &str| one.trim_end_matches('/') == path.trim_end_matches('/');
+    if directories.offline_at_start().iter().any(|one| is_path(one)) {
+        return Err(ErrorCode::KafkaStorageError);
+    }
+    let found = directories.all().iter().find(|one| one.role().partitions && is_path(one.disk().path()));
+    let found = found.ok_or(ErrorCode::LogDirNotFound)?;
+    if found.has_failed() { Err(ErrorCode::KafkaStorageError) } else { Ok(found.id()) }
+}
+
+async fn start_move(
+    broker: &Broker,
+    snapshot: &Snapshot,
+    topic: &str,
+    index: i32,
+    to: DirectoryId,
+) -> Result<(), ErrorCode> {
+    let topic = snapshot.topic_named(topic)?;
+    let partition = PartitionIndex(index);
+    topic.partition(partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    let id = TopicIdPartition { topic_id: topic.id, partition };
+    match snapshot.hosted.get(&id) {
+        Some(Hosted::Online(partition)) if partition.directory().has_failed() => {
+            Err(ErrorCode::KafkaStorageError)
+        }
+        Some(Hosted::Online(partition)) if partition.directory_id() == to => {
+            broker.moves.cancel(id).await;
+            Ok(())
+        }
+        Some(Hosted::Online(_)) => {
+            broker.moves.add(id, to).await;
+            Ok(())
+        }
+        Some(Hosted::Offline { .. }) => Err(ErrorCode::KafkaStorageError),
+        None => Err(ErrorCode::ReplicaNotAvailable),
+    }
+}

@@ -1,0 +1,60 @@
+//! CreateTopics: forwarded to the controller, and answered once this broker shows the new topics.
+
+use std::sync::Arc;
+
+use milena_metadata::{Reply as ControllerReply, Request as ControllerRequest};
+use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_types::ErrorCode;
+use milena_wire::Str;
+use milena_wire::messages::create_topics_request::CreateTopicsRequest;
+use milena_wire::messages::create_topics_response::{CreatableTopicResult, CreateTopicsResponse};
+
+use crate::broker::Broker;
+use crate::controller::client::{Changed, timeout};
+use crate::handler::undecodable;
+
+/// Forwards the request and answers.
+pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
+    let asked: CreateTopicsRequest = match request.decode() {
+        Ok(asked) => asked,
+        Err(error) => return undecodable(&error),
+    };
+    let response = create(broker, &request, asked).await;
+    Reply::of(&request, &response).ready()
+}
+
+async fn create(broker: &Broker, from: &Request, request: CreateTopicsRequest) -> CreateTopicsResponse {
+    let validate_only = request.validate_only;
+    let timeout = timeout(request.timeout_ms);
+    let names: Vec<Str> = request.topics.iter().map(|topic| topic.name.clone()).collect();
+    match broker.controller.change_for(from, ControllerRequest::CreateTopics(request), timeout).await {
+        Ok(Changed { reply: ControllerReply::CreateTopics(mut response), is_shown }) => {
+            if !validate_only && !is_shown {
+                mark_late(broker, &mut response).await;
+            }
+            response
+        }
+        _ => CreateTopicsResponse {
+            topics: names
+                .into_iter()
+                .map(|name| CreatableTopicResult {
+                    name,
+                    error_code: ErrorCode::NotController.code(),
+                    ..Default::default()
+                })
+                .collect(),
+            ..Default::default()
+        },
+    }
+}
+
+/// Topics that this broker does not show in time get REQUEST_TIMED_OUT, as in Kafka, although they exist.
+async fn mark_late(broker: &Broker, response: &mut CreateTopicsResponse) {
+    let snapshot = broker.snapshot().await;
+    for topic in &mut response.topics {
+        if topic.error_code == ErrorCode::None.code() && snapshot.image.topic_by_id(topic.topic_id).is_none()
+        {
+            topic.error_code = ErrorCode::RequestTimedOut.code();
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! DeleteRecords (KIP-107): raises the start of logs. Answered once that is durable here and all live replicas have
+//! deleted the records, or after the timeout. Topics that are only compacted are rejected.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_metadata::Topic;
+use milena_probe::sometimes;
+use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation};
+use milena_types::internal_topics::is_internal;
+use milena_types::{ErrorCode, Instant, Offset, PartitionIndex};
+use milena_wire::messages::delete_records_request::DeleteRecordsRequest;
+use milena_wire::messages::delete_records_response::{
+    DeleteRecordsPartitionResult, DeleteRecordsResponse, DeleteRecordsTopicResult,
+};
+
+use crate::broker::Broker;
+use crate::fetch::purgatory::Kind;
+use crate::handler::undecodable;
+use crate::partition::Partition;
+use crate::snapshot::Snapshot;
+
+/// The low watermark of a partition with an error.
+const NO_WATERMARK: i64 = -1;
+
+/// Deletes and answers.
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
+    let asked: DeleteRecordsRequest = match request.decode() {
+        Ok(asked) => asked,
+        Err(error) => return undecodable(&error),
+    };
+    let wait = Duration::from_millis(u64::try_from(asked.timeout_ms).unwrap_or(0));
+    let deadline = broker.runtime.clock.now().after(wait);
+    let snapshot = broker.snapshot().await;
+    let (mut response, mut pending) = (DeleteRecordsResponse::default(), Vec::new());
+    for topic in &asked.topics {
+        let mut answers = DeleteRecordsTopicResult { name: topic.name.detached(), ..Default::default() };
+        let of = snapshot.allowed_topic_named(access, Operation::Delete, &topic.name);
+        for partition in &topic.partitions {
+            let (index, to) = (partition.partition_index, Offset(partition.offset));
+            let place = (response.topics.len(), answers.partitions.len());
+            let deleted = delete(&snapshot, of, index, to).await;
+            answers
+                .partitions
+                .push(DeleteRecordsPartitionResult { partition_index: index, ..Default::default() });
+            match deleted {
+                Ok((partition, to)) => pending.push((place, partition, to)),
+                Err(code) => answer(&mut answers.partitions[place.1], Err(code)),
+            }
+        }
+        response.topics.push(answers);
+    }
+    // the memory of the request is freed before the wait, because it counts against the limit for all requests
+    let (broker, ticket) = (broker.clone(), request.ticket());
+    Box::pin(async move {
+        for ((topic, partition), deleted, to) in pending {
+            let low_watermark = until_deleted(&broker, &deleted, to, deadline).await;
+            answer(&mut response.topics[topic].partitions[partition], low_watermark);
+        }
+        Reply::of(ticket, &response)
+    })
+}
+
+fn answer(answer: &mut DeleteRecordsPartitionResult, low_watermark: Result<Offset, ErrorCode>) {
+    answer.low_watermark = low_watermark.map_or(NO_WATERMARK, Offset::get);
+    answer.error_code = low_watermark.map_or_else(ErrorCode::code, |_| ErrorCode::None.code());
+}
+
+/// Waits until no live replica has records below `to`. Returns the low watermark.
+async fn until_deleted(
+    broker: &Broker,
+    partition: &Partition,
+    to: Offset,
+    deadline: Instant,
+) -> Result<Offset, ErrorCode> {
+    let mut low_watermark = partition.low_watermark().await?.offset();
+    if low_watermark >= to {
+        return Ok(low_watermark);
+    }
+    sometimes!("DeleteRecords waited for followers");
+    let waiting = broker.purgatory.add(Kind::Replication, vec![partition.id], deadline).await;
+    loop {
+        low_watermark = partition.low_watermark().await?.offset();
+        if low_watermark >= to {
+            return Ok(low_watermark);
+        }
+        waiting.changed().await.map_err(|_| ErrorCode::RequestTimedOut)?;
+    }
+}
+
+async fn delete(
+    snapshot: &Snapshot,
+    of: Result<&Topic, ErrorCode>,
+    index: i32,
+    to: Offset,
+) -> Result<(Arc<Partition>, Offset), ErrorCode> {
+    let topic = of?;
+    if is_internal(topic.name.as_str()) && topic.partition(PartitionIndex(index)).is_some() {
+        return Err(ErrorCode::InvalidTopicException);
+    }
+    let (partition, settings) = snapshot.partition_of(topic, index)?;
+    let policy = settings.cleanup_policy;
+    if policy.compact && !policy.delete {
+        return Err(ErrorCode::PolicyViolation);
+    }
+    let to = partition.delete_records(to).await?;
+    Ok((partition, to))
+}

@@ -1,0 +1,66 @@
+//! DeleteTopics: forwarded to the controller, and answered once this broker does not show the topics any more.
+
+use std::sync::Arc;
+
+use milena_metadata::{Reply as ControllerReply, Request as ControllerRequest};
+use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_types::{ErrorCode, TopicId};
+use milena_wire::messages::delete_topics_request::DeleteTopicsRequest;
+use milena_wire::messages::delete_topics_response::{DeletableTopicResult, DeleteTopicsResponse};
+
+use crate::broker::Broker;
+use crate::controller::client::{Changed, timeout};
+use crate::handler::undecodable;
+
+/// Forwards the request and answers.
+pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
+    let asked: DeleteTopicsRequest = match request.decode() {
+        Ok(asked) => asked,
+        Err(error) => return undecodable(&error),
+    };
+    let (timeout, unanswered) = (timeout(asked.timeout_ms), no_controller(&asked));
+    let response =
+        match broker.controller.change_for(&request, ControllerRequest::DeleteTopics(asked), timeout).await {
+            Ok(Changed { reply: ControllerReply::DeleteTopics(mut response), is_shown }) => {
+                adapt_errors(request.version, &mut response);
+                if !is_shown {
+                    mark_late(broker, &mut response).await;
+                }
+                response
+            }
+            _ => unanswered,
+        };
+    Reply::of(&request, &response).ready()
+}
+
+/// Before version 3, Kafka answers INVALID_REQUEST instead of TOPIC_DELETION_DISABLED.
+fn adapt_errors(version: i16, response: &mut DeleteTopicsResponse) {
+    for one in &mut response.responses {
+        if version < 3 && one.error_code == ErrorCode::TopicDeletionDisabled.code() {
+            one.error_code = ErrorCode::InvalidRequest.code();
+        }
+    }
+}
+
+/// The response if no controller answered.
+fn no_controller(asked: &DeleteTopicsRequest) -> DeleteTopicsResponse {
+    let result = |name: Option<_>, topic_id| DeletableTopicResult {
+        name,
+        topic_id,
+        error_code: ErrorCode::NotController.code(),
+        ..Default::default()
+    };
+    let by_name = asked.topic_names.iter().map(|name| result(Some(name.clone()), TopicId::ZERO));
+    let by_either = asked.topics.iter().map(|topic| result(topic.name.clone(), topic.topic_id));
+    DeleteTopicsResponse { responses: by_name.chain(by_either).collect(), ..Default::default() }
+}
+
+/// Topics that this broker still shows get REQUEST_TIMED_OUT, as in Kafka, although they are deleted.
+async fn mark_late(broker: &Broker, response: &mut DeleteTopicsResponse) {
+    let snapshot = broker.snapshot().await;
+    for one in &mut response.responses {
+        if one.error_code == ErrorCode::None.code() && snapshot.image.topic_by_id(one.topic_id).is_some() {
+            one.error_code = ErrorCode::RequestTimedOut.code();
+        }
+    }
+}

@@ -1,0 +1,41 @@
+//! DescribeConfigs: the settings in effect for topics, and for this broker.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use milena_metadata::{check_config, describe_configs};
+use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation};
+use milena_wire::messages::describe_configs_request::DescribeConfigsRequest;
+use milena_wire::messages::describe_configs_response::DescribeConfigsResult;
+
+use crate::broker::Broker;
+use crate::handler::undecodable;
+
+/// Answers.
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
+    let mut asked: DescribeConfigsRequest = match request.decode() {
+        Ok(asked) => asked,
+        Err(error) => return undecodable(&error),
+    };
+    let server = &broker.config.server;
+    let own = (server.node_id, &server.settings);
+    // each denied resource once, so that a small request cannot cause a large response
+    let mut denied = BTreeMap::new();
+    asked.resources.retain(|resource| {
+        let (kind, name) = (resource.resource_type, &resource.resource_name);
+        let allowed = check_config(access, Operation::DescribeConfigs, kind, name);
+        allowed.map_err(|error| denied.insert((kind, name.detached()), error)).is_ok()
+    });
+    let mut response = describe_configs(&broker.snapshot().await.image, own, &asked);
+    response.results.extend(denied.into_iter().map(|((resource_type, resource_name), error)| {
+        DescribeConfigsResult {
+            error_code: error.code.code(),
+            error_message: Some(error.message.into()),
+            resource_type,
+            resource_name,
+            ..Default::default()
+        }
+    }));
+    Reply::of(&request, &response).ready()
+}

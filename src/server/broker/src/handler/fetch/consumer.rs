@@ -1,0 +1,151 @@
+//! Reads partitions for consumers: committed records only, sent from their files.
+
+use milena_config::ServerConfig;
+use milena_log::txn_index::AbortedTxn;
+use milena_log::{FileSlice, ReadError};
+use milena_metadata::Image;
+use milena_probe::{buggify, reachable, sometimes};
+use milena_types::{ErrorCode, Isolation, NodeId, Offset};
+use milena_wire::Str;
+use milena_wire::messages::fetch_response::{AbortedTransaction, PartitionData};
+
+use super::results::{FetchResults, ReadLimit, blank};
+use crate::fetch::session_partitions::PartitionFetch;
+use crate::partition::Partition;
+use crate::partition::read::Readable;
+
+/// The first version with the rack of a consumer, which can then read from followers (KIP-392).
+const RACKS_SINCE: i16 = 11;
+
+/// A consumer that fetches.
+pub(super) struct Consumer {
+    pub isolation: Isolation,
+    pub rack: Str,
+    /// The version of its request.
+    pub version: i16,
+}
+
+/// The records for a consumer.
+struct ReadRecords {
+    /// Without records `None`.
+    slice: Option<FileSlice>,
+    /// The aborted transactions in the slice, for consumers that read committed records only; otherwise `None`, as in
+    /// Kafka.
+    aborted: Option<Vec<AbortedTransaction>>,
+}
+
+impl Consumer {
+    /// Reads `partition` on this broker, whose configuration and metadata are given.
+    pub(super) async fn read(
+        &self,
+        server: &ServerConfig,
+        image: &Image,
+        partition: &Partition,
+        asked: &PartitionFetch,
+        limit: ReadLimit,
+        results: &mut FetchResults,
+    ) -> Result<PartitionData, ErrorCode> {
+        let nearest = self.nearest(server, image, partition, asked).await;
+        // a consumer that is sent to another broker gets no records here
+        let limit = match nearest {
+            Some(_) => ReadLimit { bytes: 0, at_least_one_batch: false },
+            None => limit,
+        };
+        let readable = match self.version >= RACKS_SINCE {
+            true => partition.readable_at_any_replica(asked.leader_epoch).await?,
+            false => partition.readable(asked.leader_epoch).await?,
+        };
+        let read = self.read_records(partition, &readable, asked, limit).await?;
+        results.waits_for.push(partition.id);
+        results.has_more |= nearest.is_some() || read.slice.as_ref().is_some_and(|slice| slice.more);
+        Ok(PartitionData {
+            preferred_read_replica: nearest.unwrap_or(NodeId::NONE).get(),
+            high_watermark: readable.high_watermark.offset().get(),
+            last_stable_offset: readable.last_stable_offset().offset().get(),
+            log_start_offset: readable.view.log_start_offset.offset().get(),
+            aborted_transactions: read.aborted,
+            records: Some(results.add_file(read.slice)),
+            ..blank(asked)
+        })
+    }
+
+    /// The follower from which the consumer should read; `None` for this broker.
+    async fn nearest(
+        &self,
+        server: &ServerConfig,
+        image: &Image,
+        partition: &Partition,
+        asked: &PartitionFetch,
+    ) -> Option<NodeId> {
+        if self.version < RACKS_SINCE || !server.rack_aware_reads || self.rack.is_empty() {
+            return None;
+        }
+        let nearest = partition.nearest(asked.from, &self.rack, image, server.node_id).await;
+        sometimes!("a consumer was sent to a follower in its rack", nearest.is_some());
+        nearest
+    }
+
+    async fn read_records(
+        &self,
+        partition: &Partition,
+        readable: &Readable,
+        asked: &PartitionFetch,
+        limit: ReadLimit,
+    ) -> Result<ReadRecords, ErrorCode> {
+        let (view, from) = (&readable.view, asked.from);
+        let below = readable.limit(self.isolation);
+        if from < view.log_start_offset.offset() || from > view.log_end_offset.offset() {
+            sometimes!("a fetch was out of range");
+            return Err(ErrorCode::OffsetOutOfRange);
+        }
+        let mut bytes = usize::try_from(asked.max_bytes).unwrap_or(0).min(limit.bytes);
+        // one batch at a time: consumers read everything, however small each response is
+        if buggify!("fetch: a short answer") {
+            bytes = bytes.min(1);
+        }
+        let failed = |error: ReadError| {
+            if let ReadError::Io(error) = &error {
+                // consumers may not report it, but the operator must know
+                tracing::warn!(partition = %partition.name, offset = %from, %error, "a fetch could not be read");
+            }
+            error.code()
+        };
+        let slice = if from < below && (bytes > 0 || limit.at_least_one_batch) {
+            Some(view.read(from, bytes, below, limit.at_least_one_batch).await.map_err(failed)?)
+        } else {
+            None
+        };
+        let aborted = match (self.isolation, &slice) {
+            (Isolation::ReadUncommitted, _) => None,
+            (Isolation::ReadCommitted, None) => Some(Vec::new()),
+            (Isolation::ReadCommitted, Some(slice)) => {
+                Some(aborted_transactions(partition, readable, from, slice).await?)
+            }
+        };
+        Ok(ReadRecords { slice, aborted })
+    }
+}
+
+async fn aborted_transactions(
+    partition: &Partition,
+    readable: &Readable,
+    from: Offset,
+    slice: &FileSlice,
+) -> Result<Vec<AbortedTransaction>, ErrorCode> {
+    let aborted = readable.view.aborted_transactions(from, slice.next_offset).await;
+    let aborted = aborted.map_err(|error| {
+        // consumers notice a damaged batch themselves, but not a damaged index
+        tracing::warn!(partition = %partition.name, offset = %from, %error, "the index of aborted transactions could not be read");
+        error.code()
+    });
+    Ok(aborted?.iter().map(aborted_transaction).collect())
+}
+
+fn aborted_transaction(aborted: &AbortedTxn) -> AbortedTransaction {
+    reachable!("a reader of committed records was told of an aborted transaction");
+    AbortedTransaction {
+        producer_id: aborted.producer_id.get(),
+        first_offset: aborted.first_offset.get(),
+        ..AbortedTransaction::default()
+    }
+}

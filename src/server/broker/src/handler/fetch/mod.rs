@@ -1,0 +1,252 @@
+//! Fetch: reads records for consumers and followers, and waits until there are enough of them.
+
+mod consumer;
+mod follower;
+mod results;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_metadata::Topic;
+use milena_probe::{always, buggify, sometimes};
+use milena_rpc::{Call, Reply, Request, Response, Ticket};
+use milena_security::acl::{Access, Operation};
+use milena_security::quota::FetchVerdict;
+use milena_types::{ErrorCode, Isolation};
+use milena_wire::TOPIC_IDS_SINCE;
+use milena_wire::messages::fetch_request::FetchRequest;
+use milena_wire::messages::fetch_response::{FetchResponse, PartitionData};
+
+use crate::broker::Broker;
+use crate::fetch::purgatory::Kind;
+use crate::fetch::session_partitions::{NamedTopic, PartitionFetch, SessionPartitions};
+use crate::fetch::sessions::SessionUse;
+use crate::handler::{leader_hints, undecodable};
+use crate::quotas::Account;
+use crate::snapshot::{Found, Snapshot};
+use crate::work_budget::WorkBudget;
+use consumer::Consumer;
+use follower::Follower;
+use results::{FetchResults, ReadLimit};
+
+/// A response with more errors ends the session: it would contain all of them again each time, although its request is
+/// small.
+const ERRORS_MAX: usize = 1_000;
+
+/// The parameters of a fetch. They do not refer to the memory of the request, which is freed while the fetch waits.
+struct Fetch {
+    partitions: SessionPartitions,
+    session: SessionUse,
+    client: Client,
+    access: Access,
+    /// `None` for followers, and for consumers without a quota.
+    account: Option<Account>,
+    version: i16,
+    max_wait_ms: i32,
+    min_bytes: usize,
+    max_bytes: usize,
+}
+
+/// The sender of a fetch.
+enum Client {
+    Consumer(Consumer),
+    Follower(Follower),
+}
+
+/// Reads, waits if there are too few records, and answers. The wait ends with the connection.
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> Call {
+    let asked: FetchRequest = match request.decode() {
+        Ok(asked) => asked,
+        Err(error) => return undecodable(&error).into(),
+    };
+    let owner = access.caller().map(|caller| &caller.principal);
+    let (partitions, session) = match broker.fetch_sessions.open(&asked, request.version, owner).await {
+        Ok(opened) => opened,
+        Err(code) => {
+            let response = FetchResponse { error_code: code.code(), ..Default::default() };
+            return Call::ready(Reply::of(&request, &response));
+        }
+    };
+    let consumer = || Consumer {
+        isolation: Isolation::from_code(asked.isolation_level),
+        rack: asked.rack_id.detached(),
+        version: request.version,
+    };
+    let follower = Follower::of(&asked);
+    let account = if follower.is_some() { None } else { broker.quotas.consumer_account(&request) };
+    // more than the quota of a whole window could not be sent, so it is neither read nor waited for
+    let quota_bytes = account.as_ref().map_or(usize::MAX, Account::fetch_bytes_max);
+    let within_quota = |bytes: i32| usize::try_from(bytes).unwrap_or(0).min(quota_bytes);
+    let fetch = Fetch {
+        partitions,
+        session,
+        client: follower.map_or_else(|| Client::Consumer(consumer()), Client::Follower),
+        access: access.clone(),
+        account,
+        version: request.version,
+        max_wait_ms: asked.max_wait_ms,
+        min_bytes: within_quota(asked.min_bytes),
+        max_bytes: within_quota(asked.max_bytes),
+    };
+    drop(asked);
+    let wait = Duration::from_millis(u64::try_from(fetch.max_wait_ms).unwrap_or(0));
+    let deadline = broker.runtime.clock.now().after(wait);
+    let results = read(broker, &fetch).await;
+    let (ticket, connection) = (request.ticket(), request.connection.clone());
+    // clients must accept less than `min_bytes`: a broker that stops, or does not lead any more, answers immediately
+    if is_enough(&results, &fetch) || buggify!("fetch: answered before there is enough") {
+        return Call::ready(respond(broker, &connection.listener, ticket, fetch, results).await);
+    }
+    let broker = broker.clone();
+    Call::barrier(Box::pin(async move {
+        let waiting = broker.purgatory.add(Kind::Fetch, results.waits_for, deadline).await;
+        loop {
+            let results = read(&broker, &fetch).await;
+            if is_enough(&results, &fetch) || waiting.changed().await.is_err() {
+                return respond(&broker, &connection.listener, ticket, fetch, results).await;
+            }
+            sometimes!("a fetch waited and read again");
+        }
+    }))
+}
+
+async fn respond(
+    broker: &Broker,
+    listener: &str,
+    ticket: Ticket,
+    mut fetch: Fetch,
+    mut results: FetchResults,
+) -> Reply {
+    if results.errors > 0 {
+        let snapshot = broker.snapshot().await;
+        leader_hints::of_fetch(&snapshot, listener, ticket.version, &mut results.response);
+    }
+    always!(
+        results.files.iter().map(|file| file.len).sum::<usize>() <= results.bytes,
+        "a fetch promises as many bytes as it has file ranges for"
+    );
+    if let Some(account) = &fetch.account {
+        throttle(account, ticket, &mut fetch.session, &mut results);
+    }
+    if fetch.session != SessionUse::None {
+        match results.errors {
+            0..=ERRORS_MAX => fetch.partitions.answered(&results.response.responses),
+            _ => fetch.partitions = SessionPartitions::default(),
+        }
+        // any client can claim to be a follower, but a real one fetches only partitions on this node
+        let hosted = broker.snapshot().await.hosted.len();
+        let is_follower = matches!(fetch.client, Client::Follower(_))
+            && fetch.partitions.len() <= hosted
+            && fetch.access.allows_cluster(Operation::ClusterAction);
+        let owner = fetch.access.caller().map(|caller| &caller.principal);
+        results.response.session_id =
+            broker.fetch_sessions.close(fetch.session, fetch.partitions, is_follower, owner).await;
+    }
+    Reply::from(Response::with_files(ticket, &results.response, results.files))
+}
+
+/// Charges the response, and empties it if the consumer is above its quota.
+fn throttle(account: &Account, ticket: Ticket, session: &mut SessionUse, results: &mut FetchResults) {
+    let encoded = Response::with_files(ticket, &results.response, results.files.clone());
+    let time = match account.charge_fetch(encoded.map_or(0, |encoded| encoded.len())) {
+        FetchVerdict::Send(time) => time,
+        FetchVerdict::Withhold(time) => {
+            sometimes!("the records of a throttled fetch were withheld");
+            *results = FetchResults::default();
+            // a session starts only with an answer for every partition
+            if let SessionUse::Begin { .. } = session {
+                *session = SessionUse::None;
+            }
+            time
+        }
+    };
+    results.response.throttle_time_ms = i32::try_from(time.as_millis()).unwrap_or(i32::MAX);
+}
+
+fn is_enough(results: &FetchResults, fetch: &Fetch) -> bool {
+    results.errors > 0
+        || results.has_more
+        || results.bytes >= fetch.min_bytes
+        || results.waits_for.is_empty()
+        || fetch.max_wait_ms <= 0
+}
+
+/// Reads all partitions once, at the cost of the consumer's request time.
+async fn read(broker: &Broker, fetch: &Fetch) -> FetchResults {
+    match &fetch.account {
+        Some(account) => account.timed(read_all(broker, fetch)).await,
+        None => read_all(broker, fetch).await,
+    }
+}
+
+async fn read_all(broker: &Broker, fetch: &Fetch) -> FetchResults {
+    let snapshot = broker.snapshot().await;
+    // a fetch that has waited gets no records that were written after its permission was revoked
+    let access = fetch.access.under(snapshot.image.acls());
+    let is_broker = match fetch.client {
+        Client::Follower(_) => Some(access.check_cluster(Operation::ClusterAction).is_ok()),
+        Client::Consumer(_) => None,
+    };
+    let mut results = FetchResults::default();
+    let limit = fetch.max_bytes.min(broker.config.server.fetch_max_bytes);
+    // looked up once for consecutive partitions of the same topic, because a name can be as long as a request
+    let (mut known, mut budget) = (None, WorkBudget::new());
+    for entry in fetch.partitions.iter() {
+        budget.next_partition(&broker.runtime).await;
+        let topic = match &known {
+            Some((name, topic)) if *name == entry.topic => topic,
+            _ => {
+                let topic = match is_broker {
+                    None => topic_of(&snapshot, &access, &entry.topic, fetch.version),
+                    Some(true) => topic_of(&snapshot, &Access::OPEN, &entry.topic, fetch.version),
+                    Some(false) => Err(ErrorCode::TopicAuthorizationFailed),
+                };
+                &known.insert((entry.topic.clone(), topic)).1
+            }
+        };
+        let found = topic.and_then(|topic| snapshot.partition_of(topic, entry.asked.partition));
+        let limit =
+            ReadLimit { bytes: limit.saturating_sub(results.bytes), at_least_one_batch: results.bytes == 0 };
+        let data = read_partition(broker, &snapshot, &fetch.client, found, &entry.asked, limit, &mut results);
+        let data = data.await;
+        results.has_more |= matches!(fetch.client, Client::Follower(_)) && entry.starts_later(&data);
+        if entry.is_news(&data) {
+            results.add(&entry.topic, data);
+        }
+    }
+    results
+}
+
+fn topic_of<'a>(
+    snapshot: &'a Snapshot,
+    access: &Access,
+    topic: &NamedTopic,
+    version: i16,
+) -> Result<&'a Topic, ErrorCode> {
+    match version >= TOPIC_IDS_SINCE {
+        true => snapshot.allowed_topic_of_id(access, Operation::Read, topic.id),
+        false => snapshot.allowed_topic_named(access, Operation::Read, &topic.name),
+    }
+}
+
+async fn read_partition(
+    broker: &Broker,
+    snapshot: &Snapshot,
+    client: &Client,
+    found: Result<Found, ErrorCode>,
+    asked: &PartitionFetch,
+    limit: ReadLimit,
+    results: &mut FetchResults,
+) -> PartitionData {
+    let read = match (found, client) {
+        (Ok((partition, _)), Client::Follower(follower)) => {
+            follower.read(&partition, asked, limit, results).await
+        }
+        (Ok((partition, _)), Client::Consumer(consumer)) => {
+            let (server, image) = (&broker.config.server, &snapshot.image);
+            consumer.read(server, image, &partition, asked, limit, results).await
+        }
+        (Err(code), _) => Err(code),
+    };
+    read.unwrap_or_else(|code| results.reject(asked, code))
+}

@@ -1,0 +1,69 @@
+//! ConsumerGroupDescribe: the state and the members of consumer groups (KIP-848).
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use milena_group::{Reply as GroupReply, Request as GroupRequest};
+use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation, ResourceType};
+use milena_types::ErrorCode;
+use milena_wire::messages::consumer_group_describe_request::ConsumerGroupDescribeRequest;
+use milena_wire::messages::consumer_group_describe_response::{
+    ConsumerGroupDescribeResponse, DescribedGroup,
+};
+
+use super::{ask, check_topics, is_enabled, refusal};
+use crate::broker::Broker;
+use crate::handler::undecodable;
+
+/// Answers. Each group is described once, so that a small request cannot cause a large response.
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
+    let asked: ConsumerGroupDescribeRequest = match request.decode() {
+        Ok(asked) => asked,
+        Err(error) => return undecodable(&error),
+    };
+    if !is_enabled(broker, "consumer", "group.version").await {
+        let error_code = ErrorCode::UnsupportedVersion.code();
+        let refused = |group_id| DescribedGroup { group_id, error_code, ..Default::default() };
+        let groups = asked.group_ids.into_iter().map(refused).collect();
+        return Reply::of(&request, &ConsumerGroupDescribeResponse { groups, ..Default::default() }).ready();
+    }
+    let ticket = request.ticket();
+    let mut seen = BTreeSet::new();
+    let mut answers = Vec::new();
+    for group_id in asked.group_ids.iter().filter(|group_id| seen.insert(group_id.as_bytes().clone())) {
+        let describe = GroupRequest::DescribeConsumer(group_id.clone());
+        answers.push((
+            group_id.detached(),
+            ask(broker, (access, Operation::Describe), group_id, describe).await,
+        ));
+    }
+    let with_operations = asked.include_authorized_operations;
+    let access = access.clone();
+    Box::pin(async move {
+        let mut groups = Vec::new();
+        for (group_id, answer) in answers {
+            let mut group = match answer.await {
+                Ok(GroupReply::DescribeConsumer(group)) => hide_denied(&access, group),
+                other => DescribedGroup { group_id, error_code: refusal(other), ..Default::default() },
+            };
+            if with_operations && group.error_code == ErrorCode::None.code() {
+                group.authorized_operations =
+                    access.authorized_operations(ResourceType::Group, &group.group_id);
+            }
+            groups.push(group);
+        }
+        Reply::of(ticket, &ConsumerGroupDescribeResponse { groups, ..Default::default() })
+    })
+}
+
+/// Replaces a group by an error if the client may not describe a topic that is assigned in it.
+fn hide_denied(access: &Access, group: DescribedGroup) -> DescribedGroup {
+    let assignments = group.members.iter().flat_map(|member| [&member.assignment, &member.target_assignment]);
+    let topics =
+        assignments.flat_map(|assignment| &assignment.topic_partitions).map(|topic| &topic.topic_name);
+    let Err(code) = check_topics(access, topics) else { return group };
+    let error_message =
+        Some("The group has described topic(s) that the client is not authorized to describe.".into());
+    DescribedGroup { group_id: group.group_id, error_code: code.code(), error_message, ..Default::default() }
+}

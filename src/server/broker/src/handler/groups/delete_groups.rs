@@ -1,0 +1,41 @@
+//! DeleteGroups: deletes groups without members, with their offsets. Each group has its own result.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use milena_group::{Reply as GroupReply, Request as GroupRequest};
+use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation};
+use milena_wire::messages::delete_groups_request::DeleteGroupsRequest;
+use milena_wire::messages::delete_groups_response::{DeletableGroupResult, DeleteGroupsResponse};
+
+use super::{ask, refusal};
+use crate::broker::Broker;
+use crate::handler::undecodable;
+
+/// Deletes, and answers.
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
+    let asked: DeleteGroupsRequest = match request.decode() {
+        Ok(asked) => asked,
+        Err(error) => return undecodable(&error),
+    };
+    let ticket = request.ticket();
+    let mut seen = BTreeSet::new();
+    let mut answers = Vec::new();
+    for group_id in asked.groups_names.iter().filter(|group_id| seen.insert(group_id.as_bytes().clone())) {
+        let answer =
+            ask(broker, (access, Operation::Delete), group_id, GroupRequest::DeleteGroup(group_id.clone()))
+                .await;
+        answers.push((group_id.detached(), answer));
+    }
+    Box::pin(async move {
+        let mut results = Vec::new();
+        for (group_id, answer) in answers {
+            results.push(match answer.await {
+                Ok(GroupReply::DeleteGroup(result)) => result,
+                other => DeletableGroupResult { group_id, error_code: refusal(other), ..Default::default() },
+            });
+        }
+        Reply::of(ticket, &DeleteGroupsResponse { results, ..Default::default() })
+    })
+}

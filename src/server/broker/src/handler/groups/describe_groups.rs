@@ -1,0 +1,50 @@
+//! DescribeGroups: the state and the members of classic groups.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use milena_group::{Reply as GroupReply, Request as GroupRequest};
+use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation, ResourceType};
+use milena_types::ErrorCode;
+use milena_wire::messages::describe_groups_request::DescribeGroupsRequest;
+use milena_wire::messages::describe_groups_response::{DescribeGroupsResponse, DescribedGroup};
+
+use super::{ask, refusal};
+use crate::broker::Broker;
+use crate::handler::undecodable;
+
+/// Answers. Each group is described once, so that a small request cannot cause a large response.
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
+    let asked: DescribeGroupsRequest = match request.decode() {
+        Ok(asked) => asked,
+        Err(error) => return undecodable(&error),
+    };
+    let ticket = request.ticket();
+    let mut seen = BTreeSet::new();
+    let mut answers = Vec::new();
+    for group_id in asked.groups.iter().filter(|group_id| seen.insert(group_id.as_bytes().clone())) {
+        let describe = GroupRequest::DescribeGroup { version: request.version, group_id: group_id.clone() };
+        answers.push((
+            group_id.detached(),
+            ask(broker, (access, Operation::Describe), group_id, describe).await,
+        ));
+    }
+    let with_operations = asked.include_authorized_operations;
+    let access = access.clone();
+    Box::pin(async move {
+        let mut groups = Vec::new();
+        for (group_id, answer) in answers {
+            let mut group = match answer.await {
+                Ok(GroupReply::DescribeGroup(group)) => group,
+                other => DescribedGroup { group_id, error_code: refusal(other), ..Default::default() },
+            };
+            if with_operations && group.error_code == ErrorCode::None.code() {
+                group.authorized_operations =
+                    access.authorized_operations(ResourceType::Group, &group.group_id);
+            }
+            groups.push(group);
+        }
+        Reply::of(ticket, &DescribeGroupsResponse { groups, ..Default::default() })
+    })
+}

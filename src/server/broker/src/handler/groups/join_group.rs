@@ -1,0 +1,48 @@
+//! JoinGroup: a member joins a group. The reply waits for the other members.
+
+use std::sync::Arc;
+
+use milena_group::{Reply as GroupReply, Request as GroupRequest};
+use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation};
+use milena_types::ErrorCode;
+use milena_wire::Str;
+use milena_wire::messages::join_group_request::JoinGroupRequest;
+use milena_wire::messages::join_group_response::JoinGroupResponse;
+
+use super::{ask, caller, refusal};
+use crate::broker::Broker;
+use crate::handler::undecodable;
+
+/// The first version in which a response can be without a protocol (KIP-559).
+const NULL_PROTOCOL_SINCE: i16 = 7;
+
+/// Joins, and answers when the group is complete.
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
+    let asked: JoinGroupRequest = match request.decode() {
+        Ok(asked) => asked,
+        Err(error) => return undecodable(&error),
+    };
+    let (ticket, member_id) = (request.ticket(), asked.member_id.detached());
+    let caller = caller(&request);
+    let entropy = broker.runtime.entropy.random();
+    let group = asked.group_id.clone();
+    let answer = ask(
+        broker,
+        (access, Operation::Read),
+        &group,
+        GroupRequest::JoinGroup { caller, entropy, request: asked },
+    )
+    .await;
+    Box::pin(async move {
+        let response = match answer.await {
+            Ok(GroupReply::JoinGroup(response)) => response,
+            Err(code @ ErrorCode::GroupAuthorizationFailed) => {
+                let protocol_name = (ticket.version < NULL_PROTOCOL_SINCE).then(Str::new);
+                JoinGroupResponse { error_code: code.code(), protocol_name, ..Default::default() }
+            }
+            other => JoinGroupResponse { error_code: refusal(other), member_id, ..Default::default() },
+        };
+        Reply::of(ticket, &response)
+    })
+}

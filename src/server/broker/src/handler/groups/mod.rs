@@ -1,0 +1,96 @@
+//! The requests to group coordinators, and what their handlers share.
+
+pub mod consumer_group_describe;
+pub mod consumer_group_heartbeat;
+pub mod delete_groups;
+pub mod describe_groups;
+pub mod heartbeat;
+pub mod join_group;
+pub mod leave_group;
+pub mod list_groups;
+pub mod offset_commit;
+pub mod offset_delete;
+pub mod offset_fetch;
+pub mod streams_group_describe;
+pub mod streams_group_heartbeat;
+pub mod sync_group;
+pub mod txn_offset_commit;
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use milena_group::{Caller, Request};
+use milena_security::acl::{Access, Operation, ResourceType, host_text};
+use milena_types::ErrorCode;
+use milena_wire::Str;
+
+use crate::broker::Broker;
+use crate::coordinators::GroupAnswer;
+
+/// Whether `group.coordinator.rebalance.protocols` lists `protocol`, and the cluster has enabled its `feature`.
+async fn is_enabled(broker: &Broker, protocol: &str, feature: &str) -> bool {
+    let protocols = broker.config.server.settings.value("group.coordinator.rebalance.protocols");
+    protocols.list().iter().any(|name| name == protocol) && broker.snapshot().await.image.feature(feature) > 0
+}
+
+/// The client that sent `request`.
+fn caller(request: &milena_rpc::Request) -> Caller {
+    Caller {
+        version: request.version,
+        client_id: request.client_id.clone().unwrap_or_default(),
+        client_host: client_host(request.connection.peer.ip()),
+        client: None,
+    }
+}
+
+/// Sends a request about `group` to its coordinator, if the client may do `operation` to that group. When this returns,
+/// the request is sent.
+async fn ask(
+    broker: &Broker,
+    (access, operation): (&Access, Operation),
+    group: &str,
+    request: Request,
+) -> impl Future<Output = GroupAnswer> + Send + use<> {
+    let snapshot = broker.snapshot().await;
+    let sent = match access.check(operation, ResourceType::Group, group) {
+        Ok(()) => Ok(broker.coordinators.groups.ask(&snapshot, group, request).await),
+        Err(code) => Err(code),
+    };
+    async move { sent?.await }
+}
+
+/// Whether the client may describe all of `topics`.
+fn check_topics<'a>(access: &Access, topics: impl Iterator<Item = &'a Str>) -> Result<(), ErrorCode> {
+    if access.is_open() {
+        return Ok(());
+    }
+    let mut names = topics.collect::<BTreeSet<_>>().into_iter();
+    names.try_for_each(|name| access.check(Operation::Describe, ResourceType::Topic, name))
+}
+
+/// The error code of an answer that is not the expected reply.
+fn refusal(answer: GroupAnswer) -> i16 {
+    answer.err().unwrap_or(ErrorCode::UnknownServerError).code()
+}
+
+/// The client's address as Java prints it: `/10.0.0.1`.
+fn client_host(address: IpAddr) -> Str {
+    Str::from(format!("/{}", host_text(address)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn addresses_look_as_in_java() {
+        for (address, host) in [
+            ("10.0.0.1", "/10.0.0.1"),
+            ("::1", "/0:0:0:0:0:0:0:1"),
+            ("::ffff:10.0.0.1", "/10.0.0.1"),
+            ("2001:db8::ff00:42:8329", "/2001:db8:0:0:0:ff00:42:8329"),
+        ] {
+            assert_eq!(client_host(address.parse().expect("it is an address")), host);
+        }
+    }
+}

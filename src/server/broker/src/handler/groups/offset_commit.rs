@@ -1,0 +1,155 @@
+//! OffsetCommit: a group commits offsets. Partitions that do not exist are rejected here, the others are passed on to the
+//! group's coordinator.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use milena_group::{Reply as GroupReply, Request as GroupRequest};
+use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation, ResourceType};
+use milena_types::{ErrorCode, PartitionIndex, Uuid};
+use milena_wire::Str;
+use milena_wire::messages::offset_commit_request::{OffsetCommitRequest, OffsetCommitRequestTopic};
+use milena_wire::messages::offset_commit_response::{
+    OffsetCommitResponse, OffsetCommitResponsePartition, OffsetCommitResponseTopic,
+};
+
+use super::{ask, refusal};
+use crate::broker::Broker;
+use crate::handler::undecodable;
+use crate::snapshot::Snapshot;
+
+/// The first version that identifies topics by their ids only (KIP-848).
+const TOPIC_IDS_SINCE: i16 = 10;
+
+/// Commits, and answers.
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
+    let mut asked: OffsetCommitRequest = match request.decode() {
+        Ok(asked) => asked,
+        Err(error) => return undecodable(&error),
+    };
+    let (ticket, version) = (request.ticket(), request.version);
+    if let Err(code) = access.check(Operation::Read, ResourceType::Group, &asked.group_id) {
+        return Reply::of(ticket, &all_refused(&asked, code)).ready();
+    }
+    let mut answered = Answered::default();
+    let snapshot = broker.snapshot().await;
+    let has_ids = version >= TOPIC_IDS_SINCE;
+    asked.topics.retain_mut(|topic| resolve(&snapshot, access, topic, has_ids, &mut answered));
+    if asked.topics.is_empty() {
+        return Reply::of(ticket, &answered.response).ready();
+    }
+    let named: Vec<Named> = asked.topics.iter().map(Named::of).collect();
+    let group = asked.group_id.clone();
+    let answer = ask(
+        broker,
+        (access, Operation::Read),
+        &group,
+        GroupRequest::OffsetCommit { version, request: asked },
+    )
+    .await;
+    Box::pin(async move {
+        match answer.await {
+            Ok(GroupReply::OffsetCommit(response)) => {
+                response.topics.into_iter().for_each(|topic| answered.add(topic));
+            }
+            other => {
+                let code = refusal(other);
+                named.into_iter().for_each(|topic| answered.add(topic.all_with(code)));
+            }
+        }
+        Reply::of(ticket, &answered.response)
+    })
+}
+
+/// The response with the same error for all partitions.
+pub(super) fn all_refused(asked: &OffsetCommitRequest, code: ErrorCode) -> OffsetCommitResponse {
+    let topics = asked.topics.iter().map(|topic| Named::of(topic).all_with(code.code()));
+    OffsetCommitResponse { topics: topics.collect(), ..Default::default() }
+}
+
+/// Sets the name and the id of `topic`, and moves unknown and denied partitions to the answers. Returns whether any are
+/// left.
+pub(super) fn resolve(
+    snapshot: &Snapshot,
+    access: &Access,
+    topic: &mut OffsetCommitRequestTopic,
+    has_ids: bool,
+    answered: &mut Answered,
+) -> bool {
+    let known = match has_ids {
+        true => snapshot.allowed_topic_of_id(access, Operation::Read, topic.topic_id),
+        false => snapshot.allowed_topic_named(access, Operation::Read, &topic.name),
+    };
+    let known = match known {
+        Ok(known) => known,
+        Err(code) => {
+            answered.add(Named::of(topic).all_with(code.code()));
+            return false;
+        }
+    };
+    topic.topic_id = known.id;
+    if has_ids {
+        topic.name = Str::from(&known.name);
+    }
+    let mut unknown = Named { name: topic.name.detached(), topic_id: topic.topic_id, partitions: Vec::new() };
+    topic.partitions.retain(|partition| {
+        let exists = known.partition(PartitionIndex(partition.partition_index)).is_some();
+        if !exists {
+            unknown.partitions.push(partition.partition_index);
+        }
+        exists
+    });
+    if !unknown.partitions.is_empty() {
+        answered.add(unknown.all_with(ErrorCode::UnknownTopicOrPartition.code()));
+    }
+    !topic.partitions.is_empty()
+}
+
+/// Some partitions of a topic. It does not keep the request in memory.
+pub(super) struct Named {
+    name: Str,
+    topic_id: Uuid,
+    partitions: Vec<i32>,
+}
+
+impl Named {
+    pub(super) fn of(topic: &OffsetCommitRequestTopic) -> Named {
+        let partitions = topic.partitions.iter().map(|partition| partition.partition_index).collect();
+        Named { name: topic.name.detached(), topic_id: topic.topic_id, partitions }
+    }
+
+    /// The answer with the same error code for all partitions.
+    pub(super) fn all_with(self, error_code: i16) -> OffsetCommitResponseTopic {
+        let partition = |partition_index| OffsetCommitResponsePartition {
+            partition_index,
+            error_code,
+            ..Default::default()
+        };
+        OffsetCommitResponseTopic {
+            name: self.name,
+            topic_id: self.topic_id,
+            partitions: self.partitions.into_iter().map(partition).collect(),
+            ..Default::default()
+        }
+    }
+}
+
+/// The response so far, with each topic once.
+#[derive(Default)]
+pub(super) struct Answered {
+    pub(super) response: OffsetCommitResponse,
+    /// The index of each topic in the response.
+    places: BTreeMap<(Uuid, Str), usize>,
+}
+
+impl Answered {
+    pub(super) fn add(&mut self, topic: OffsetCommitResponseTopic) {
+        let topics = &mut self.response.topics;
+        let place = self.places.entry((topic.topic_id, topic.name.clone())).or_insert(topics.len());
+        match topics.get_mut(*place) {
+            Some(known) => known.partitions.extend(topic.partitions),
+            None => topics.push(topic),
+        }
+    }
+}

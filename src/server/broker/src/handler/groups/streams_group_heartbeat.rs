@@ -1,0 +1,76 @@
+//! StreamsGroupHeartbeat: a member of a streams group joins, stays or leaves. The internal topics of its topology are
+//! created in the background; a later heartbeat finds them.
+
+use std::sync::Arc;
+
+use milena_group::{Reply as GroupReply, Request as GroupRequest};
+use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation, ResourceType};
+use milena_types::internal_topics::is_internal;
+use milena_types::{ErrorCode, TopicName};
+use milena_wire::messages::streams_group_heartbeat_request::StreamsGroupHeartbeatRequest;
+use milena_wire::messages::streams_group_heartbeat_response::StreamsGroupHeartbeatResponse;
+
+use super::{ask, caller, check_topics, is_enabled, refusal};
+use crate::broker::Broker;
+use crate::controller::client::requester;
+use crate::handler::{check_creation, undecodable};
+
+/// The most denied topics in a status.
+const NAMED_MAX: usize = 10;
+
+/// Answers.
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
+    let asked: StreamsGroupHeartbeatRequest = match request.decode() {
+        Ok(asked) => asked,
+        Err(error) => return undecodable(&error),
+    };
+    let refused = |error_code| StreamsGroupHeartbeatResponse { error_code, ..Default::default() };
+    if !is_enabled(broker, "streams", "streams.version").await {
+        return Reply::of(&request, &refused(ErrorCode::UnsupportedVersion.code())).ready();
+    }
+    let allowed = access.check(Operation::Read, ResourceType::Group, &asked.group_id);
+    if let Err(code) = allowed.and_then(|()| check_topology(access, &asked)) {
+        return Reply::of(&request, &refused(code.code())).ready();
+    }
+    let (ticket, group, creation) =
+        (request.ticket(), asked.group_id.clone(), broker.auto_topic_creation.clone());
+    let heartbeat = GroupRequest::StreamsHeartbeat { caller: caller(&request), request: Box::new(asked) };
+    let answer = ask(broker, (access, Operation::Read), &group, heartbeat).await;
+    let (access, requester) = (access.clone(), requester(&request));
+    Box::pin(async move {
+        let mut reply = match answer.await {
+            Ok(GroupReply::StreamsHeartbeat(reply)) => reply,
+            other => return Reply::of(ticket, &refused(refusal(other))),
+        };
+        let missing = reply.missing_topics.iter().map(|topic| topic.name.as_str());
+        let denied: Vec<&str> = missing.filter(|name| check_creation(&access, name).is_err()).collect();
+        if !denied.is_empty() {
+            let named = denied[..denied.len().min(NAMED_MAX)].join(", ");
+            let more = if denied.len() > NAMED_MAX { " and others" } else { "" };
+            reply.explain_missing_topics(&format!("Unauthorized to CREATE on topics {named}{more}."));
+        } else if !reply.missing_topics.is_empty()
+            && let Some(reason) = creation.begin_as_given(requester, &reply.missing_topics).await
+        {
+            reply.explain_missing_topics(&reason);
+        }
+        Reply::of(ticket, &reply.response)
+    })
+}
+
+/// Whether the client may describe all topics of the topology. As in Kafka, an invalid topology is reported first.
+fn check_topology(access: &Access, asked: &StreamsGroupHeartbeatRequest) -> Result<(), ErrorCode> {
+    let topics = || {
+        asked.topology.iter().flat_map(|topology| &topology.subtopologies).flat_map(|part| {
+            let internal = part.repartition_source_topics.iter().chain(&part.state_changelog_topics);
+            part.source_topics
+                .iter()
+                .chain(&part.repartition_sink_topics)
+                .chain(internal.map(|topic| &topic.name))
+        })
+    };
+    check_topics(access, topics()).map_err(|code| {
+        let is_invalid = topics().any(|name| is_internal(name) || TopicName::new(name).is_err());
+        if is_invalid { ErrorCode::StreamsInvalidTopology } else { code }
+    })
+}

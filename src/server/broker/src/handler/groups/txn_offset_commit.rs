@@ -1,0 +1,190 @@
+//! TxnOffsetCommit: a producer commits the offsets of a group as a part of its transaction (KIP-447).
+
+use std::sync::Arc;
+
+use milena_group::{Reply as GroupReply, Request as GroupRequest, Transaction};
+use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation, ResourceType};
+use milena_types::internal_topics::CONSUMER_OFFSETS;
+use milena_types::{ErrorCode, ProducerEpoch, ProducerId, Sequence};
+use milena_wire::Str;
+use milena_wire::messages::add_partitions_to_txn_request::{
+    AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
+};
+use milena_wire::messages::offset_commit_request::{
+    OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+};
+use milena_wire::messages::offset_commit_response::OffsetCommitResponse;
+use milena_wire::messages::txn_offset_commit_request::TxnOffsetCommitRequest;
+use milena_wire::messages::txn_offset_commit_response::{
+    TxnOffsetCommitResponse, TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
+};
+
+use super::offset_commit::{Answered, Named, all_refused, resolve};
+use crate::broker::Broker;
+use crate::coordinators::GroupAnswer;
+use crate::coordinators::topic_coordinators::partition_of;
+use crate::handler::undecodable;
+use crate::partition::verifications::TransactionalBatch;
+use crate::snapshot::Snapshot;
+
+/// The first version in which clients know `COORDINATOR_LOAD_IN_PROGRESS`.
+const LOADING_SINCE: i16 = 2;
+/// The first version in which clients know `TRANSACTION_ABORTABLE`.
+const ABORTABLE_SINCE: i16 = 4;
+/// The first version in which the broker adds the partition of the group to the transaction.
+const ADDS_PARTITION_SINCE: i16 = 5;
+/// The first version that identifies topics by their ids only.
+const TOPIC_IDS_SINCE: i16 = 6;
+
+/// Commits, and answers.
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
+    let asked: TxnOffsetCommitRequest = match request.decode() {
+        Ok(asked) => asked,
+        Err(error) => return undecodable(&error),
+    };
+    let (ticket, version) = (request.ticket(), request.version);
+    let snapshot = broker.snapshot().await;
+    let mut answered = Answered::default();
+    let mut commit = commit_of(&asked);
+    let allowed = access.check(Operation::Write, ResourceType::TransactionalId, &asked.transactional_id);
+    if let Err(code) =
+        allowed.and_then(|()| access.check(Operation::Read, ResourceType::Group, &asked.group_id))
+    {
+        return Reply::of(ticket, &response_of(all_refused(&commit, code))).ready();
+    }
+    commit
+        .topics
+        .retain_mut(|topic| resolve(&snapshot, access, topic, version >= TOPIC_IDS_SINCE, &mut answered));
+    let named: Vec<Named> = commit.topics.iter().map(Named::of).collect();
+    let broker = broker.clone();
+    Box::pin(async move {
+        if !named.is_empty() {
+            match ask(&broker, &snapshot, &asked, commit, version).await {
+                Ok(GroupReply::OffsetCommit(response)) => {
+                    response.topics.into_iter().for_each(|topic| answered.add(topic));
+                }
+                other => {
+                    let code = told(other.err().unwrap_or(ErrorCode::UnknownServerError), version).code();
+                    named.into_iter().for_each(|topic| answered.add(topic.all_with(code)));
+                }
+            }
+        }
+        Reply::of(ticket, &response_of(answered.response))
+    })
+}
+
+/// Verifies the transaction, and commits.
+async fn ask(
+    broker: &Broker,
+    snapshot: &Snapshot,
+    asked: &TxnOffsetCommitRequest,
+    commit: OffsetCommitRequest,
+    version: i16,
+) -> GroupAnswer {
+    if asked.group_id.as_bytes().is_empty() {
+        return Err(ErrorCode::InvalidGroupId);
+    }
+    let (producer_id, epoch) = (ProducerId(asked.producer_id), ProducerEpoch(asked.producer_epoch));
+    if !producer_id.is_idempotent() || epoch.get() < 0 {
+        return Err(ErrorCode::InvalidProducerIdMapping);
+    }
+    let topic = snapshot.image.topic(CONSUMER_OFFSETS).ok_or(ErrorCode::NotCoordinator)?;
+    let index = partition_of(&asked.group_id, topic);
+    let coordinator = broker.coordinators.groups.of_partition(index).await;
+    let coordinator = coordinator.ok_or(ErrorCode::NotCoordinator)?;
+    let (partition, _) = snapshot.partition_of(topic, index.get()).map_err(|_| ErrorCode::NotCoordinator)?;
+    let batch = TransactionalBatch { producer_id, epoch, first_sequence: Sequence(0) };
+    let (verification, is_confirmed) = partition.begin_offsets_verification(&batch).await?;
+    if !is_confirmed {
+        let question = AddPartitionsToTxnTransaction {
+            transactional_id: asked.transactional_id.clone(),
+            producer_id: asked.producer_id,
+            producer_epoch: asked.producer_epoch,
+            verify_only: version < ADDS_PARTITION_SINCE,
+            topics: vec![AddPartitionsToTxnTopic {
+                name: Str::from_static(CONSUMER_OFFSETS),
+                partitions: vec![index.get()],
+                ..Default::default()
+            }],
+            ..Default::default()
+        };
+        let result = broker.coordinators.transaction_requests.add_partitions(snapshot, question).await?;
+        let results = result.topic_results.first().and_then(|topic| topic.results_by_partition.first());
+        let code = results.and_then(|result| ErrorCode::from_wire(result.partition_error_code));
+        match code.unwrap_or(ErrorCode::UnknownServerError) {
+            ErrorCode::None => {}
+            code => return Err(code),
+        }
+    }
+    let transaction = Transaction { producer_id, producer_epoch: epoch };
+    let request = GroupRequest::TransactionalCommit { transaction, request: commit };
+    // the marker of the transaction is sent to the coordinator under the same lock
+    match partition.with_verified(&verification, &batch, || coordinator.call(request)) {
+        Ok(sent) => sent.await,
+        // the marker that came first has raised the epoch
+        Err(ErrorCode::InvalidTxnState) if version >= ADDS_PARTITION_SINCE => {
+            Err(ErrorCode::InvalidProducerEpoch)
+        }
+        Err(code) => Err(code),
+    }
+}
+
+/// The code for the client. It retries `COORDINATOR_LOAD_IN_PROGRESS` without looking for another coordinator.
+fn told(code: ErrorCode, version: i16) -> ErrorCode {
+    match code {
+        ErrorCode::NetworkException | ErrorCode::ConcurrentTransactions | ErrorCode::NotEnoughReplicas => {
+            told(ErrorCode::CoordinatorLoadInProgress, version)
+        }
+        ErrorCode::CoordinatorLoadInProgress if version < LOADING_SINCE => ErrorCode::CoordinatorNotAvailable,
+        ErrorCode::NotLeaderOrFollower | ErrorCode::KafkaStorageError => ErrorCode::NotCoordinator,
+        ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,
+        ErrorCode::TransactionAbortable if version < ABORTABLE_SINCE => ErrorCode::InvalidTxnState,
+        code => code,
+    }
+}
+
+/// The request in the form of an ordinary commit.
+fn commit_of(asked: &TxnOffsetCommitRequest) -> OffsetCommitRequest {
+    let topics = asked.topics.iter().map(|topic| {
+        let partitions = topic.partitions.iter().map(|partition| OffsetCommitRequestPartition {
+            partition_index: partition.partition_index,
+            committed_offset: partition.committed_offset,
+            committed_leader_epoch: partition.committed_leader_epoch,
+            committed_metadata: partition.committed_metadata.clone(),
+            ..Default::default()
+        });
+        OffsetCommitRequestTopic {
+            name: topic.name.clone(),
+            topic_id: topic.topic_id,
+            partitions: partitions.collect(),
+            ..Default::default()
+        }
+    });
+    OffsetCommitRequest {
+        group_id: asked.group_id.clone(),
+        generation_id_or_member_epoch: asked.generation_id_or_member_epoch,
+        member_id: asked.member_id.clone(),
+        group_instance_id: asked.group_instance_id.clone(),
+        retention_time_ms: -1,
+        topics: topics.collect(),
+        ..Default::default()
+    }
+}
+
+fn response_of(response: OffsetCommitResponse) -> TxnOffsetCommitResponse {
+    let topics = response.topics.into_iter().map(|topic| {
+        let partitions = topic.partitions.into_iter().map(|partition| TxnOffsetCommitResponsePartition {
+            partition_index: partition.partition_index,
+            error_code: partition.error_code,
+            ..Default::default()
+        });
+        TxnOffsetCommitResponseTopic {
+            name: topic.name,
+            topic_id: topic.topic_id,
+            partitions: partitions.collect(),
+            ..Default::default()
+        }
+    });
+    TxnOffsetCommitResponse { topics: topics.collect(), ..Default::default() }
+}

@@ -1,0 +1,307 @@
+//! Produce: validates and appends the records, and answers once they are acknowledged as the request asks.
+//!
+//! The next produce of the same connection starts when all partitions have appended or rejected their records, so that
+//! it follows this one in the log.
+
+mod answer;
+mod duplicates;
+mod transactions;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use milena_batch::check_form;
+use milena_metadata::Topic;
+use milena_probe::{always, buggify, sometimes};
+use milena_replica::{AckWait, Acknowledgement, Acks, UnknownAcks};
+use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation};
+use milena_types::internal_topics::is_internal;
+use milena_types::{ErrorCode, Instant, PartitionIndex};
+use milena_wire::messages::produce_request::{PartitionProduceData, ProduceRequest};
+use milena_wire::messages::produce_response::{ProduceResponse, TopicProduceResponse};
+use milena_wire::{Records, Str};
+
+use crate::broker::Broker;
+use crate::fetch::purgatory::{Expired, Kind};
+use crate::handler::{leader_hints, undecodable};
+use crate::partition::Partition;
+use crate::partition::append::Appended;
+use crate::partition::refused::Refused;
+use crate::partition::verifications::Verification;
+use crate::snapshot::Snapshot;
+use crate::work_budget::WorkBudget;
+use answer::MessageBudget;
+use duplicates::superseded;
+use transactions::{check_transactional_id, verify};
+
+/// The most topics and partitions in one request, which is more than any broker leads. Each takes at least 4 bytes in
+/// the request and 200 in the response.
+const PARTITIONS_MAX: usize = 100_000;
+
+const NO_RECORDS: &str = "The request holds no records for the partition: they are null.";
+const INTERNAL: &str = "Records of internal topics are written by the brokers, not by clients.";
+/// The client id that can write to internal topics, as in Kafka.
+const ADMIN_CLIENT: &str = "__admin_client";
+const ACKS: &str = "acks is one of 0, 1 and -1 (all).";
+
+/// How records are appended.
+struct AppendRules {
+    /// The version of the request.
+    version: i16,
+    acks: Result<Acks, UnknownAcks>,
+    /// Whether the request has a transactional id.
+    has_transaction: bool,
+    /// Permits the first batch of a transaction.
+    verification: Option<Verification>,
+}
+
+/// A partition whose acknowledgement is pending.
+struct Pending {
+    /// The indexes of its topic and its partition in the response.
+    place: (usize, usize),
+    partition: Arc<Partition>,
+    wait: AckWait,
+}
+
+/// Appends and answers.
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
+    let mut produce: ProduceRequest = match request.decode() {
+        Ok(produce) => produce,
+        Err(error) => return undecodable(&error),
+    };
+    if let Err(reason) = check_size(&produce) {
+        return Reply::Close { reason }.ready();
+    }
+    let deadline = broker.runtime.clock.now().after(timeout_of(&produce));
+    let acks = Acks::try_from(produce.acks);
+    let is_admin = request.client_id.as_deref() == Some(ADMIN_CLIENT);
+    let (mut response, pending) = match check_transactional_id(access, &mut produce) {
+        Ok(()) => append_all(broker, access, produce, request.version, is_admin).await,
+        Err(code) => (answer::all_rejected(&produce, code), Vec::new()),
+    };
+    if acks == Ok(Acks::None) {
+        return unacknowledged(&response).ready();
+    }
+    let (broker, ticket) = (broker.clone(), request.ticket());
+    let connection = request.connection.clone();
+    Box::pin(async move {
+        await_acknowledgements(&broker, pending, deadline, &mut response).await;
+        if leader_hints::are_needed(&response) {
+            let snapshot = broker.snapshot().await;
+            leader_hints::of_produce(&snapshot, &connection.listener, ticket.version, &mut response);
+        }
+        Reply::of(ticket, &response)
+    })
+}
+
+/// Appends to all partitions. Returns the response, and the partitions whose acknowledgement is pending.
+async fn append_all(
+    broker: &Arc<Broker>,
+    access: &Access,
+    produce: ProduceRequest,
+    version: i16,
+    is_admin: bool,
+) -> (ProduceResponse, Vec<Pending>) {
+    let acks = Acks::try_from(produce.acks);
+    let snapshot = broker.snapshot().await;
+    let mut verified = verify(broker, access, &snapshot, &produce, version).await;
+    let superseded = superseded(&produce.topic_data);
+    let mut superseded = superseded.iter().peekable();
+    let mut response = ProduceResponse::default();
+    let mut pending = Vec::new();
+    let mut messages = MessageBudget::new();
+    let mut budget = WorkBudget::new();
+    let has_transaction = produce.transactional_id.is_some();
+    for (at, topic) in (0..).zip(produce.topic_data) {
+        // copied, so that the memory of the request is freed before the reply waits
+        let name = Str::copy_from(&topic.name);
+        let mut answers = TopicProduceResponse { name, topic_id: topic.topic_id, ..Default::default() };
+        let of = if version >= 13 {
+            snapshot.allowed_topic_of_id(access, Operation::Write, topic.topic_id)
+        } else {
+            snapshot.allowed_topic_named(access, Operation::Write, &topic.name)
+        };
+        for (nth, data) in (0..).zip(&topic.partition_data) {
+            if superseded.next_if_eq(&&(at, nth)).is_some() {
+                sometimes!("a request named a partition twice");
+                continue;
+            }
+            budget.next_partition(&broker.runtime).await;
+            let appended = match verified.remove(&(at as usize, nth as usize)).transpose() {
+                Err(refused) => Err(refused),
+                Ok(_) if !is_admin && acks.is_ok() && is_of_internal_topic(of, data.index) => {
+                    Err(Refused::because(ErrorCode::InvalidTopicException, INTERNAL))
+                }
+                Ok(verification) => {
+                    let rules = AppendRules { version, acks, has_transaction, verification };
+                    append(broker, &snapshot, of, data, rules, &mut budget).await
+                }
+            };
+            let answer = match appended {
+                Err(refused) => answer::rejected(data.index, &refused, &mut messages),
+                Ok((partition, appended)) => {
+                    let place = (response.responses.len(), answers.partition_responses.len());
+                    pending.push(Pending { place, partition, wait: appended.wait });
+                    answer::appended(data.index, &appended)
+                }
+            };
+            answers.partition_responses.push(answer);
+        }
+        if !answers.partition_responses.is_empty() {
+            response.responses.push(answers);
+        }
+    }
+    always!(superseded.next().is_none(), "all superseded partitions are skipped");
+    (response, pending)
+}
+
+/// Whether partition `index` exists and belongs to an internal topic.
+fn is_of_internal_topic(of: Result<&Topic, ErrorCode>, index: i32) -> bool {
+    let is_partition = |topic: &Topic| topic.partition(PartitionIndex(index)).is_some();
+    of.is_ok_and(|topic| is_internal(topic.name.as_str()) && is_partition(topic))
+}
+
+fn check_size(produce: &ProduceRequest) -> Result<(), String> {
+    let partitions = produce.topic_data.iter().map(|topic| topic.partition_data.len().max(1)).sum::<usize>();
+    match partitions > PARTITIONS_MAX {
+        true => {
+            Err(format!("a produce request names {partitions} partitions, and the limit is {PARTITIONS_MAX}"))
+        }
+        false => Ok(()),
+    }
+}
+
+fn timeout_of(produce: &ProduceRequest) -> Duration {
+    Duration::from_millis(u64::try_from(produce.timeout_ms).unwrap_or(0))
+}
+
+fn records_of(data: &PartitionProduceData) -> Result<Bytes, Refused> {
+    let records = data.records.clone().and_then(Records::into_bytes);
+    records.ok_or_else(|| Refused::because(ErrorCode::InvalidRecord, NO_RECORDS))
+}
+
+async fn append(
+    broker: &Broker,
+    snapshot: &Snapshot,
+    of: Result<&Topic, ErrorCode>,
+    data: &PartitionProduceData,
+    AppendRules { version, acks, has_transaction, verification }: AppendRules,
+    budget: &mut WorkBudget,
+) -> Result<(Arc<Partition>, Appended), Refused> {
+    let (partition, settings) = snapshot.partition_of(of?, data.index)?;
+    let records = records_of(data)?;
+    // zstd is allowed since version 7 (KIP-110)
+    let rules = settings.produce_rules(broker.runtime.clock.wall(), version >= 7);
+    // the topic first and then the batch's form, as in Kafka
+    let Ok(acks) = acks else {
+        check_form(records, &rules)?;
+        return Err(Refused::because(ErrorCode::InvalidRequiredAcks, ACKS));
+    };
+    let appended = async {
+        let batches = broker.validators.validate(records, rules, budget).await?;
+        if !has_transaction && batches.iter().any(|batch| batch.header.attributes.is_transactional()) {
+            return Err(ErrorCode::TransactionalIdAuthorizationFailed.into());
+        }
+        broker.schemas.check(of?.name.as_str(), &settings, &batches).await?;
+        partition.append(batches, acks, verification).await
+    };
+    match appended.await {
+        Ok(appended) => Ok((partition, appended)),
+        Err(refused) => Err(refused.by(partition.log_start().await)),
+    }
+}
+
+/// With acks=0 there is no reply. Kafka closes the connection after an error.
+fn unacknowledged(response: &ProduceResponse) -> Reply {
+    let answers = response.responses.iter().flat_map(|topic| &topic.partition_responses);
+    match answers.map(|answer| answer.error_code).find(|code| *code != ErrorCode::None.code()) {
+        None => Reply::Nothing,
+        Some(code) => {
+            let name = ErrorCode::from_wire(code).map_or("unknown", ErrorCode::name);
+            Reply::Close { reason: format!("a produce with acks=0 failed: {name}") }
+        }
+    }
+}
+
+/// Waits for one partition at a time, beginning with the last one. Syncs usually end in the order of the appends, so
+/// that the others are acknowledged by then, and the request wakes up only once.
+async fn await_acknowledgements(
+    broker: &Broker,
+    mut pending: Vec<Pending>,
+    deadline: Instant,
+    response: &mut ProduceResponse,
+) {
+    while let Some(one) = pending.pop() {
+        match acknowledged(broker, &one, deadline).await {
+            Ok(code) => set_error(response, one.place, code),
+            Err(Expired) => {
+                sometimes!("a produce timed out before its acknowledgement");
+                set_error(response, one.place, ErrorCode::RequestTimedOut);
+            }
+        }
+    }
+}
+
+async fn acknowledged(broker: &Broker, one: &Pending, deadline: Instant) -> Result<ErrorCode, Expired> {
+    if let Acknowledgement::Done(code) = one.partition.acknowledgement(one.wait).await {
+        return Ok(code);
+    }
+    // the batch is appended but not acknowledged in time, and the retry finds it in the log
+    let deadline = if buggify!("produce: no time to wait") { broker.runtime.clock.now() } else { deadline };
+    let waiting = broker.purgatory.add(Kind::Replication, vec![one.partition.id], deadline).await;
+    loop {
+        if let Acknowledgement::Done(code) = one.partition.acknowledgement(one.wait).await {
+            return Ok(code);
+        }
+        waiting.changed().await?;
+    }
+}
+
+/// The response keeps the offset even with an error, as in Kafka, because the records are in the log.
+fn set_error(response: &mut ProduceResponse, (topic, partition): (usize, usize), code: ErrorCode) {
+    response.responses[topic].partition_responses[partition].error_code = code.code();
+}
+
+#[cfg(test)]
+mod tests {
+    use milena_wire::messages::produce_request::TopicProduceData;
+    use milena_wire::messages::produce_response::PartitionProduceResponse;
+
+    use super::*;
+
+    #[test]
+    fn null_records_are_rejected_with_a_message() {
+        let rejected = records_of(&PartitionProduceData::default()).expect_err("there are no records");
+        assert_eq!(rejected.code, ErrorCode::InvalidRecord);
+        assert_eq!(rejected.message(), Some(Str::from(NO_RECORDS)));
+    }
+
+    #[test]
+    fn a_request_has_a_limit_for_topics_and_partitions() {
+        let request = |topics, partitions| {
+            let partition_data = vec![PartitionProduceData::default(); partitions];
+            let topic = TopicProduceData { partition_data, ..Default::default() };
+            ProduceRequest { topic_data: vec![topic; topics], ..Default::default() }
+        };
+        for (topics, partitions) in [(1, PARTITIONS_MAX), (PARTITIONS_MAX, 0), (PARTITIONS_MAX / 10, 10)] {
+            assert_eq!(check_size(&request(topics, partitions)), Ok(()), "{topics} of {partitions}");
+        }
+        for (topics, partitions) in
+            [(1, PARTITIONS_MAX + 1), (PARTITIONS_MAX + 1, 0), (PARTITIONS_MAX / 10 + 1, 10)]
+        {
+            assert!(check_size(&request(topics, partitions)).is_err(), "{topics} of {partitions}");
+        }
+    }
+
+    #[test]
+    fn a_partition_that_times_out_keeps_its_offset() {
+        let partition = PartitionProduceResponse { base_offset: 5, ..Default::default() };
+        let topic = TopicProduceResponse { partition_responses: vec![partition], ..Default::default() };
+        let mut response = ProduceResponse { responses: vec![topic], ..Default::default() };
+        set_error(&mut response, (0, 0), ErrorCode::RequestTimedOut);
+        let answer = &response.responses[0].partition_responses[0];
+        assert_eq!((answer.error_code, answer.base_offset), (ErrorCode::RequestTimedOut.code(), 5));
+    }
+}

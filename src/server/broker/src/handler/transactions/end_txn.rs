@@ -1,0 +1,32 @@
+//! EndTxn: a producer commits or aborts its transaction.
+
+use std::sync::Arc;
+
+use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation};
+use milena_transaction::{Reply as TransactionReply, Request as TransactionRequest};
+use milena_wire::messages::end_txn_request::EndTxnRequest;
+use milena_wire::messages::end_txn_response::EndTxnResponse;
+
+use super::{ask, refusal};
+use crate::broker::Broker;
+use crate::handler::undecodable;
+
+/// Answers once the decision is committed. The markers are written later.
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
+    let asked: EndTxnRequest = match request.decode() {
+        Ok(asked) => asked,
+        Err(error) => return undecodable(&error),
+    };
+    let (ticket, version, id) = (request.ticket(), request.version, asked.transactional_id.clone());
+    let answer =
+        ask(broker, (access, Operation::Write), &id, TransactionRequest::EndTxn { version, request: asked })
+            .await;
+    Box::pin(async move {
+        let response = match answer.await {
+            Ok(TransactionReply::EndTxn(response)) => response,
+            other => EndTxnResponse { error_code: refusal(other).code(), ..Default::default() },
+        };
+        Reply::of(ticket, &response)
+    })
+}

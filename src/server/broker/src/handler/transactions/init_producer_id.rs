@@ -1,0 +1,70 @@
+//! InitProducerId: an id for an idempotent producer (KIP-98), or the id and epoch of a transactional one.
+
+use std::sync::Arc;
+
+use milena_rpc::{Reply, ReplyFuture, Request};
+use milena_security::acl::{Access, Operation, ResourceType};
+use milena_transaction::{Reply as TransactionReply, Request as TransactionRequest};
+use milena_types::{ErrorCode, ProducerEpoch, ProducerId};
+use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
+use milena_wire::messages::init_producer_id_response::InitProducerIdResponse;
+
+use super::{ask, refusal};
+use crate::broker::Broker;
+use crate::handler::undecodable;
+
+/// Answers.
+pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
+    let asked: InitProducerIdRequest = match request.decode() {
+        Ok(asked) => asked,
+        Err(error) => return undecodable(&error),
+    };
+    if let Err(code) = check(access, &asked) {
+        return Reply::of(&request, &refused(code)).ready();
+    }
+    // a producer without a transactional id that wants to keep its id gets a new one: the used epochs of the old id are
+    // not known (KIP-360)
+    let id = match broker.producer_ids.next().await {
+        Ok(id) => id,
+        Err(code) => return Reply::of(&request, &refused(code)).ready(),
+    };
+    let Some(transactional_id) = asked.transactional_id.clone() else {
+        let response =
+            InitProducerIdResponse { producer_id: id.get(), producer_epoch: 0, ..Default::default() };
+        return Reply::of(&request, &response).ready();
+    };
+    let (ticket, version) = (request.ticket(), request.version);
+    let init = TransactionRequest::InitProducerId { version, request: asked, new_producer_id: id };
+    let answer = ask(broker, (access, Operation::Write), &transactional_id, init).await;
+    Box::pin(async move {
+        let response = match answer.await {
+            Ok(TransactionReply::InitProducerId(response)) => response,
+            other => refused(refusal(other)),
+        };
+        Reply::of(ticket, &response)
+    })
+}
+
+/// Checked before a producer id is used up. An idempotent producer needs no more than a topic to write to (KIP-679).
+fn check(access: &Access, asked: &InitProducerIdRequest) -> Result<(), ErrorCode> {
+    let Some(id) = &asked.transactional_id else {
+        return match access.allows_any(Operation::Write, ResourceType::Topic) {
+            true => Ok(()),
+            false => access.check_cluster(Operation::IdempotentWrite),
+        };
+    };
+    access.check(Operation::Write, ResourceType::TransactionalId, id)?;
+    match asked.enable2_pc {
+        true => access.check(Operation::TwoPhaseCommit, ResourceType::TransactionalId, id),
+        false => Ok(()),
+    }
+}
+
+fn refused(code: ErrorCode) -> InitProducerIdResponse {
+    InitProducerIdResponse {
+        error_code: code.code(),
+        producer_id: ProducerId::NONE.get(),
+        producer_epoch: ProducerEpoch::NONE.get(),
+        ..Default::default()
+    }
+}

@@ -1,0 +1,180 @@
+//! One log directory of this node: its disk, its checkpoints and its group commit. After a failed sync or append the
+//! directory is out of service until the process ends, and must never be written again (KAFKA-10778).
+//! `LogDirectories` decides what that means for the node.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use milena_log::{Committer, LogError, OffsetCheckpoint, RecoveryPoints};
+use milena_runtime::sync::Notify;
+use milena_runtime::{Disk, Lane, Runtime, Shared, Signal};
+use milena_types::{DirectoryId, Offset};
+
+/// The checkpoint of high watermarks.
+const HIGH_WATERMARKS: &str = "replication-offset-checkpoint";
+
+/// What a log directory holds.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Role {
+    /// It holds the metadata log.
+    pub metadata: bool,
+    /// It can hold partitions: it is one of `log.dirs`.
+    pub partitions: bool,
+}
+
+/// A log directory in use. Clones share it.
+#[derive(Clone)]
+pub struct LogDirectory {
+    id: DirectoryId,
+    role: Role,
+    disk: Arc<dyn Disk>,
+    points: RecoveryPoints,
+    high_watermarks: OffsetCheckpoint,
+    committer: Committer,
+    /// The logs that a checkpoint names and that were missing at the start.
+    missing: Shared<BTreeSet<String>>,
+    /// Notified when a log was created or deleted.
+    changed: Arc<Notify>,
+    failure: Shared<Option<String>>,
+    /// Raised when any directory of the node fails.
+    failed: Arc<Signal>,
+}
+
+impl LogDirectory {
+    /// Opens the directory with the `directory.id` `id`: reads its high watermarks and starts its group commit.
+    pub async fn open(
+        runtime: &Runtime,
+        id: DirectoryId,
+        role: Role,
+        disk: Arc<dyn Disk>,
+        points: RecoveryPoints,
+    ) -> Result<LogDirectory, LogError> {
+        let otherwise = "partitions start with their log's beginning as high watermark";
+        let high_watermarks = OffsetCheckpoint::load(runtime, &disk, HIGH_WATERMARKS, otherwise).await?;
+        let committer = Committer::start(runtime, Lane::Data, disk.clone());
+        Ok(LogDirectory {
+            id,
+            role,
+            disk,
+            points,
+            high_watermarks,
+            committer,
+            missing: runtime.shared(BTreeSet::new()),
+            changed: Arc::default(),
+            failure: runtime.shared(None),
+            failed: Arc::new(Signal::new()),
+        })
+    }
+
+    /// Makes the directory raise `failed` when it fails.
+    pub(crate) fn notify(&mut self, failed: Arc<Signal>) {
+        self.failed = failed;
+    }
+
+    /// Its id, from `meta.properties`.
+    pub fn id(&self) -> DirectoryId {
+        self.id
+    }
+
+    /// What it holds.
+    pub fn role(&self) -> Role {
+        self.role
+    }
+
+    /// Whether no broker used it before this process. Then everything that the metadata locates here was on another
+    /// disk.
+    pub(crate) fn is_new(&self) -> bool {
+        self.high_watermarks.is_new()
+    }
+
+    /// Notes that the log in `dir` was created. It is in the next checkpoint, so that a later start notices if it is
+    /// missing.
+    pub(crate) fn note_log(&self, dir: &str) {
+        self.high_watermarks.set(dir, Offset::ZERO);
+        self.changed.notify_one();
+    }
+
+    /// Notes that the log in `dir` is about to be deleted. The next checkpoint does not name it, so that it is not
+    /// reported as missing.
+    pub(crate) fn forget_log(&self, dir: &str) {
+        self.high_watermarks.forget(dir);
+        self.changed.notify_one();
+    }
+
+    /// Waits until a log is created or deleted.
+    pub(crate) async fn until_changed(&self) {
+        self.changed.notified().await;
+    }
+
+    /// Notes that the logs `dirs` are missing.
+    pub(crate) fn note_missing(&self, dirs: impl IntoIterator<Item = String>) {
+        self.missing.with_now(|missing| missing.extend(dirs));
+    }
+
+    /// Whether there was a log in `dir` that is missing now.
+    pub(crate) fn is_missing(&self, dir: &str) -> bool {
+        self.missing.with_now(|missing| missing.contains(dir)) || self.points.get(dir) > Offset::ZERO
+    }
+
+    /// The checkpoint of the high watermarks of its partitions.
+    pub fn high_watermarks(&self) -> &OffsetCheckpoint {
+        &self.high_watermarks
+    }
+
+    /// Removes the high watermark of the log in `dir`, which is deleted or about to be. Otherwise, after a crash,
+    /// consumers of the next log of that name would see records that are not committed.
+    pub(crate) async fn forget_high_watermark(&self, dir: &str) -> Result<(), LogError> {
+        let forgotten = self.high_watermarks.forget_now(dir).await;
+        let what = "forgetting its high watermark failed";
+        forgotten.map_err(|error| LogError::Io { dir: dir.to_owned(), what, error })
+    }
+
+    /// Its files.
+    pub fn disk(&self) -> &Arc<dyn Disk> {
+        &self.disk
+    }
+
+    /// The recovery points of its logs.
+    pub fn points(&self) -> &RecoveryPoints {
+        &self.points
+    }
+
+    /// Its group commit.
+    pub fn committer(&self) -> &Committer {
+        &self.committer
+    }
+
+    /// Takes the directory out of service. Only the first reason is kept.
+    pub fn fail(&self, reason: &str) {
+        let first = self.failure.with_now(|failure| {
+            let first = failure.is_none();
+            failure.get_or_insert_with(|| reason.to_owned());
+            first
+        });
+        if first {
+            tracing::error!(
+                directory = self.disk.path(),
+                reason,
+                "log directory failed and is not used any more"
+            );
+            self.failed.raise();
+        }
+    }
+
+    /// Whether it is out of service.
+    pub fn has_failed(&self) -> bool {
+        self.failure.with_now(|failure| failure.is_some())
+    }
+
+    /// Waits until it fails, and returns the reason.
+    pub async fn failed(&self) -> String {
+        let mut reason = None;
+        self.failed
+            .until(|| {
+                reason = self.failure.with_now(|failure| failure.clone());
+                reason.is_some()
+            })
+            .await;
+        reason.expect("a failed directory has a reason")
+    }
+}

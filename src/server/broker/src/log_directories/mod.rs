@@ -1,0 +1,188 @@
+//! The log directories of this node: which are online, which one gets a new partition, and when the node must stop. A
+//! failed directory does not affect the others, unless it holds the metadata log: then the node stops.
+
+pub(crate) mod directory;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use milena_metadata::directory;
+use milena_probe::{always, sometimes};
+use milena_runtime::{Runtime, Shared, Signal};
+use milena_types::DirectoryId;
+
+use crate::log_directories::directory::LogDirectory;
+
+/// All log directories. Clones share them.
+#[derive(Clone)]
+pub struct LogDirectories {
+    /// The directories that worked at the start, in the order of `log.dirs`. The metadata log can have a directory of
+    /// its own.
+    all: Arc<[LogDirectory]>,
+    /// The paths of the others.
+    offline_at_start: Arc<[String]>,
+    /// Raised when one fails.
+    failed: Arc<Signal>,
+    /// The number of logs in each directory of `all`.
+    logs: Shared<Vec<usize>>,
+    /// The directories that get no new partitions.
+    cordoned: Shared<BTreeSet<DirectoryId>>,
+    /// Why the node must stop, if the reason is not a log directory.
+    end: Shared<Option<String>>,
+}
+
+impl LogDirectories {
+    /// `all` are the working directories; exactly one holds the metadata log, and at least one can hold partitions.
+    /// `offline` are the paths of the others.
+    pub fn new(rt: &Runtime, mut all: Vec<LogDirectory>, offline: Vec<String>) -> LogDirectories {
+        let metadata = all.iter().filter(|directory| directory.role().metadata).count();
+        always!(metadata == 1, "one directory holds the metadata log");
+        always!(all.iter().any(|directory| directory.role().partitions), "some directory holds partitions");
+        let failed = Arc::new(Signal::new());
+        for directory in &mut all {
+            directory.notify(failed.clone());
+        }
+        let logs = rt.shared(vec![0; all.len()]);
+        let (cordoned, end) = (rt.shared(BTreeSet::new()), rt.shared(None));
+        LogDirectories { all: all.into(), offline_at_start: offline.into(), failed, logs, cordoned, end }
+    }
+
+    /// Every directory that worked at the start, including that of the metadata log.
+    pub fn all(&self) -> &[LogDirectory] {
+        &self.all
+    }
+
+    /// The paths of the directories that did not work at the start.
+    pub fn offline_at_start(&self) -> &[String] {
+        &self.offline_at_start
+    }
+
+    /// The working directories for partitions.
+    pub fn online(&self) -> impl Iterator<Item = &LogDirectory> {
+        self.all.iter().filter(|directory| directory.role().partitions && !directory.has_failed())
+    }
+
+    /// The ids of the working directories for partitions (KIP-858).
+    pub fn online_ids(&self) -> Vec<DirectoryId> {
+        self.online().map(LogDirectory::id).collect()
+    }
+
+    /// The ids of the directories for partitions that failed since the start.
+    pub fn failed_ids(&self) -> Vec<DirectoryId> {
+        let failed =
+            self.all.iter().filter(|directory| directory.role().partitions && directory.has_failed());
+        failed.map(LogDirectory::id).collect()
+    }
+
+    /// Creates the checkpoint of high watermarks in new directories, once the controller knows which logs are gone.
+    pub(crate) async fn mark_used(&self) {
+        for directory in self.online().filter(|directory| directory.is_new()) {
+            // without it, the next start reports the missing logs once more
+            if let Err(error) = directory.high_watermarks().begin().await {
+                tracing::warn!(directory = directory.disk().path(), %error, "writing the first high watermarks");
+            }
+        }
+    }
+
+    /// Cordons the directories at `paths`, with `*` for all, and no others: they get no new partitions (KIP-1066).
+    pub(crate) fn cordon(&self, paths: &[String]) {
+        let plain = |path: &str| path.trim_end_matches('/').to_owned();
+        let paths: BTreeSet<String> = paths.iter().map(|path| plain(path)).collect();
+        let is_meant = |one: &&LogDirectory| paths.contains("*") || paths.contains(&plain(one.disk().path()));
+        let ids = self.all.iter().filter(|one| one.role().partitions).filter(is_meant).map(LogDirectory::id);
+        let now = ids.collect();
+        self.cordoned.with_now(|cordoned| *cordoned = now);
+    }
+
+    /// The ids of the working directories that are cordoned.
+    pub fn cordoned_ids(&self) -> Vec<DirectoryId> {
+        let cordoned = self.cordoned.with_now(|cordoned| cordoned.clone());
+        self.online_ids().into_iter().filter(|id| cordoned.contains(id)).collect()
+    }
+
+    /// Whether any directory for partitions does not work, so that a missing log may be there.
+    pub fn is_any_offline(&self) -> bool {
+        !self.offline_at_start.is_empty() || !self.failed_ids().is_empty()
+    }
+
+    /// Resolves a directory id from the metadata: one that says that a replica does not open leads to the directory
+    /// that holds it.
+    pub fn resolve(&self, reported: DirectoryId) -> DirectoryId {
+        let is_of_it = |one: &&LogDirectory| one.id() == directory::withheld(reported);
+        self.all.iter().find(is_of_it).map_or(reported, LogDirectory::id)
+    }
+
+    /// Chooses the directory of a new log, and counts the log: the one that it is `assigned` to, otherwise the first of
+    /// those with the fewest logs, as in Kafka. Cordoned directories are used only if no other works. `None` if none
+    /// works.
+    pub fn place(&self, assigned: Option<DirectoryId>) -> Option<LogDirectory> {
+        let cordoned = self.cordoned.with_now(|cordoned| cordoned.clone());
+        self.logs.with_now(|logs| {
+            let able =
+                self.all.iter().enumerate().filter(|(_, one)| one.role().partitions && !one.has_failed());
+            let (index, chosen) = able.min_by_key(|(index, one)| {
+                (assigned != Some(one.id()), cordoned.contains(&one.id()), logs[*index], *index)
+            })?;
+            logs[index] += 1;
+            sometimes!("a partition was placed in a directory after the first", index > 0);
+            Some(chosen.clone())
+        })
+    }
+
+    /// Sets the number of logs in `directory`.
+    pub fn set_log_count(&self, directory: &LogDirectory, count: usize) {
+        self.logs.with_now(|logs| logs[self.index_of(directory)] = count);
+    }
+
+    /// Notes that `directory` has one more log.
+    pub fn count_log(&self, directory: &LogDirectory) {
+        self.logs.with_now(|logs| logs[self.index_of(directory)] += 1);
+    }
+
+    /// Notes that `directory` has one log less.
+    pub fn uncount_log(&self, directory: &LogDirectory) {
+        self.logs.with_now(|logs| {
+            let count = &mut logs[self.index_of(directory)];
+            *count = count.saturating_sub(1);
+        });
+    }
+
+    fn index_of(&self, directory: &LogDirectory) -> usize {
+        let index = self.all.iter().position(|one| one.id() == directory.id());
+        index.expect("a log directory is one of this node's")
+    }
+
+    /// Stops the node for a reason that is not a failed directory.
+    pub fn end(&self, reason: &str) {
+        self.end.with_now(|end| {
+            end.get_or_insert_with(|| reason.to_owned());
+        });
+        for directory in self.all.iter() {
+            directory.fail(reason);
+        }
+    }
+
+    /// Whether the node must stop: the directory of the metadata log failed, or all directories for partitions did.
+    pub fn has_failed(&self) -> bool {
+        let metadata = self.all.iter().any(|directory| directory.role().metadata && directory.has_failed());
+        metadata || self.online().next().is_none()
+    }
+
+    /// Waits until the node must stop, and returns the reason: a sentence that names the directory.
+    pub async fn failed(&self) -> String {
+        self.failed.until(|| self.has_failed()).await;
+        if let Some(reason) = self.end.with_now(|end| end.clone()) {
+            return reason;
+        }
+        let failed = || self.all.iter().filter(|directory| directory.has_failed());
+        let metadata = failed().find(|directory| directory.role().metadata);
+        let one = metadata.or_else(|| failed().next()).expect("one has failed");
+        let (path, reason) = (one.disk().path(), one.failed().await);
+        match metadata {
+            Some(_) => {
+                format!("the log directory {path}, which holds the metadata log too, failed: {reason}")
+            }
+            None => format!("no log directory works any more; of {path} this is why: {reason}"),
+        }
+    }
+}

@@ -1,0 +1,246 @@
+//! Reports the log directory of each replica to the controller where the metadata has another one or none (KIP-858).
+//! When a directory fails, the controller moves leadership only of the replicas that it knows to be there. A replica
+//! with an empty log must never become leader while others may have its records.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use milena_metadata::{CommittedReply, Partition as RegisteredPartition, Reply, Request, Topic, directory};
+use milena_probe::sometimes;
+use milena_runtime::{Lane, Runtime};
+use milena_types::{DirectoryId, ErrorCode, Offset, TopicIdPartition};
+use milena_wire::messages::assign_replicas_to_dirs_request::{
+    AssignReplicasToDirsRequest, DirectoryData, PartitionData, TopicData,
+};
+
+use crate::controller::client::ControllerClient;
+use crate::log_directories::LogDirectories;
+use crate::metadata_view::MetadataView;
+use crate::partition::Partition;
+use crate::partition::condition::Completeness;
+use crate::partition::report_queue::ReportQueue;
+use crate::placement::damaged_replicas;
+use crate::placement::log_placement::NOT_SERVING;
+use crate::registration::Registration;
+use crate::snapshot::{Hosted, Snapshot};
+
+/// The first wait after a request that failed. It doubles with each failure.
+const RETRY: Duration = Duration::from_millis(50);
+/// The longest wait after a request that failed.
+const RETRY_MAX: Duration = Duration::from_secs(5);
+
+/// Reports the log directories of replicas.
+pub(crate) struct DirectoryReports {
+    pub(crate) runtime: Runtime,
+    /// The partitions to check.
+    pub(crate) queue: ReportQueue<()>,
+    pub(crate) metadata: MetadataView,
+    pub(crate) controller: ControllerClient,
+    pub(crate) registration: Registration,
+    pub(crate) directories: LogDirectories,
+}
+
+impl DirectoryReports {
+    /// Queues the partitions of `topic` on this node whose directory differs from the one in `now`.
+    pub(crate) fn check(&self, topic: &Topic, now: &Snapshot) {
+        for index in topic.partitions.keys() {
+            let id = TopicIdPartition { topic_id: topic.id, partition: *index };
+            if self.report(now, id).is_some() {
+                self.queue.add(id, ());
+            }
+        }
+    }
+
+    /// The directory id to report for the replica `id`; `None` if the metadata has it already.
+    fn report(&self, now: &Snapshot, id: TopicIdPartition) -> Option<DirectoryId> {
+        if !now.image.supports_directories() {
+            return None;
+        }
+        let registered = now.image.topic_by_id(id.topic_id)?.partition(id.partition)?;
+        // a replica that was removed by a reassignment is about to be deleted here
+        let in_metadata = registered.directory_of(self.registration.node_id)?;
+        let hosted = now.hosted.get(&id)?;
+        let node = self.registration.node_id;
+        let current = match hosted {
+            Hosted::Online(partition) if self.has_lost_log(partition, registered, now) => directory::EMPTIED,
+            Hosted::Online(partition) if damaged_replicas::steps_back(node, partition, registered, now) => {
+                damaged_replicas::report(node, &self.directories, partition, registered, in_metadata)
+            }
+            Hosted::Online(partition) => partition.directory_id(),
+            // another replica can lead; the report keeps the directory, whether it is online or not
+            Hosted::Offline { .. } if registered.replicas.len() > 1 => match in_metadata {
+                id if id.is_reserved() => directory::LOST,
+                id if self.directories.online_ids().contains(&id) => directory::withheld(id),
+                id => id,
+            },
+            Hosted::Offline { .. } => return None,
+        };
+        // an earlier report may still arrive, and must not be the last one
+        let has_changed = match hosted {
+            Hosted::Online(partition) => partition
+                .state
+                .with_now(|state| state.reported_directory)
+                .is_some_and(|reported| reported != current),
+            Hosted::Offline { .. } => false,
+        };
+        (current != in_metadata || has_changed).then_some(current)
+    }
+
+    /// Whether the log was gone that the metadata counts on. A replica that an operator made leader leads all the same.
+    fn has_lost_log(&self, partition: &Partition, registered: &RegisteredPartition, now: &Snapshot) -> bool {
+        let leads = registered.leader == Some(self.registration.node_id) && self.is_registered_in(now);
+        !leads && partition.state.with_now(|state| state.completeness == Completeness::LogLost)
+    }
+
+    /// Whether `now` contains the current registration of this broker, and not an earlier one.
+    fn is_registered_in(&self, now: &Snapshot) -> bool {
+        let known = now.image.broker(self.registration.node_id);
+        known.is_some_and(|known| known.epoch == self.registration.epoch() && known.is_active())
+    }
+
+    /// Reports the logs that are gone, before the controller makes this broker a leader. Returns whether the controller
+    /// knows all.
+    pub(crate) async fn report_lost_logs(&self) -> bool {
+        let now = self.metadata.snapshot().await;
+        if now.image.next_offset() == Offset::ZERO {
+            return false;
+        }
+        let lost = now.hosted.keys().filter(|id| self.report(&now, **id) == Some(directory::EMPTIED));
+        let lost: BTreeMap<TopicIdPartition, DirectoryId> =
+            lost.map(|id| (*id, directory::EMPTIED)).collect();
+        lost.is_empty()
+            || match self.send(&now, &lost).await {
+                Some(ErrorCode::None) => true,
+                Some(ErrorCode::StaleBrokerEpoch) | None => false,
+                Some(error) if error.is_retriable() => false,
+                Some(error) => {
+                    // a controller of another implementation; retries would not help
+                    let error = error.name();
+                    tracing::warn!(error, "logs are missing, and the controller does not accept the report");
+                    true
+                }
+            }
+    }
+
+    /// Whether the directory of the replica `id` can be reported now. If a new disk left a replica empty that was the
+    /// last leader, Kafka elects it again, and the others truncate their logs. Here it is reported only after another
+    /// replica was elected.
+    async fn can_report(&self, now: &Snapshot, id: TopicIdPartition) -> bool {
+        let topic = now.image.topic_by_id(id.topic_id);
+        let Some(registered) = topic.and_then(|topic| topic.partition(id.partition)) else { return false };
+        let Some(Hosted::Online(partition)) = now.hosted.get(&id) else { return true };
+        let node = self.registration.node_id;
+        let has_leader = match registered.leader {
+            // before the current registration this can be old, and afterwards only an operator makes this replica
+            // leader
+            Some(leader) if leader == node => self.is_registered_in(now),
+            leader => leader.is_some(),
+        };
+        let can_report =
+            has_leader || registered.replicas.len() == 1 || !self.is_emptied(partition, registered).await;
+        sometimes!("a replica that a new disk left empty was kept from leading", !can_report);
+        let in_metadata = registered.directory_of(node).unwrap_or(directory::UNASSIGNED);
+        let was_not_serving =
+            NOT_SERVING.contains(&in_metadata) || self.directories.resolve(in_metadata) != in_metadata;
+        // a replaced log is reported only after it has caught up
+        let is_filled = !partition.is_recreated
+            || registered.leader == Some(node)
+            || !partition.state.with(|state| state.completeness.is_behind()).await;
+        can_report && (!was_not_serving || is_filled)
+    }
+
+    /// Whether `partition` is empty because its earlier directory is gone.
+    async fn is_emptied(&self, partition: &Partition, registered: &RegisteredPartition) -> bool {
+        let in_metadata = registered.directory_of(self.registration.node_id).unwrap_or(directory::UNASSIGNED);
+        let resolved = self.directories.resolve(in_metadata);
+        let exists = self.directories.all().iter().any(|directory| directory.id() == resolved);
+        let is_gone = if in_metadata.is_reserved() { partition.is_recreated } else { !exists };
+        is_gone && partition.state.with(|state| state.view().log_end_offset.offset()).await == Offset::ZERO
+    }
+
+    /// Starts the task that sends the reports.
+    pub(crate) fn start(self: &Arc<DirectoryReports>) {
+        let reports = self.clone();
+        self.runtime.spawn(Lane::Control, "assign-directories", async move {
+            let mut pause = RETRY;
+            loop {
+                let waiting = reports.queue.next().await;
+                // at least as new as the snapshot that was checked; what cannot be reported yet is checked again with
+                // the next one
+                let now = reports.metadata.snapshot().await;
+                let mut assigned = BTreeMap::new();
+                for id in waiting.into_keys() {
+                    if let Some(directory) = reports.report(&now, id)
+                        && reports.can_report(&now, id).await
+                    {
+                        assigned.insert(id, directory);
+                    }
+                }
+                if assigned.is_empty() || reports.send(&now, &assigned).await == Some(ErrorCode::None) {
+                    pause = RETRY;
+                    continue;
+                }
+                sometimes!("the controller was told of directories again");
+                reports.queue.put_back(assigned.into_keys().map(|id| (id, ())).collect());
+                reports.runtime.sleep(pause).await;
+                pause = (2 * pause).min(RETRY_MAX);
+            }
+        });
+    }
+
+    /// Sends a request and returns the controller's error code; `None` if there was no answer. Errors of single
+    /// partitions are ignored: they mean that the metadata has changed, and the next snapshot is checked anyway. The
+    /// reports are about the logs in `now`, and are left out for logs that are being replaced since.
+    async fn send(
+        &self,
+        now: &Snapshot,
+        assigned: &BTreeMap<TopicIdPartition, DirectoryId>,
+    ) -> Option<ErrorCode> {
+        let mut reported = BTreeMap::new();
+        for (id, directory) in assigned {
+            let is_being_replaced = match now.hosted.get(id) {
+                Some(Hosted::Online(partition)) => {
+                    !partition.state.with(|state| state.report(*directory)).await
+                }
+                _ => false,
+            };
+            sometimes!("a log that was being discarded was not reported", is_being_replaced);
+            if !is_being_replaced {
+                reported.insert(*id, *directory);
+            }
+        }
+        if reported.is_empty() {
+            return Some(ErrorCode::None);
+        }
+        match self.controller.send(Request::AssignDirectories(self.request(&reported))).await {
+            Ok(CommittedReply { reply: Reply::AssignDirectories(reply), .. }) => {
+                Some(ErrorCode::from_wire(reply.error_code).unwrap_or(ErrorCode::UnknownServerError))
+            }
+            _ => None,
+        }
+    }
+
+    fn request(&self, assigned: &BTreeMap<TopicIdPartition, DirectoryId>) -> AssignReplicasToDirsRequest {
+        let mut directories: BTreeMap<DirectoryId, Vec<TopicData>> = BTreeMap::new();
+        for (id, directory) in assigned {
+            let topics = directories.entry(*directory).or_default();
+            let partition = PartitionData { partition_index: id.partition.get(), ..Default::default() };
+            match topics.last_mut().filter(|topic| topic.topic_id == id.topic_id) {
+                Some(topic) => topic.partitions.push(partition),
+                None => {
+                    let partitions = vec![partition];
+                    topics.push(TopicData { topic_id: id.topic_id, partitions, ..Default::default() });
+                }
+            }
+        }
+        let directories =
+            directories.into_iter().map(|(id, topics)| DirectoryData { id, topics, ..Default::default() });
+        AssignReplicasToDirsRequest {
+            broker_id: self.registration.node_id.get(),
+            broker_epoch: self.registration.epoch().get(),
+            directories: directories.collect(),
+            ..Default::default()
+        }
+    }
+}

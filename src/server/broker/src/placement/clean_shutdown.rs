@@ -1,0 +1,106 @@
+//! `.kafka_cleanshutdown`: a file that proves that the previous process synced everything and completed its controlled
+//! shutdown (KIP-966). It is deleted before this process does anything, and written last when it stops, but not after a
+//! failed start (KAFKA-15375).
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use milena_log::checkpoint;
+use milena_probe::sometimes;
+use milena_runtime::{Disk, io};
+use milena_types::BrokerEpoch;
+
+use crate::log_directories::LogDirectories;
+use crate::log_directories::directory::LogDirectory;
+
+const FILE: &str = ".kafka_cleanshutdown";
+const BEFORE: &str = "{\"version\":0,\"brokerEpoch\":";
+const AFTER: &str = "}";
+
+/// Deletes the files, and returns the previous broker epoch if all working directories have the same one, as Kafka
+/// requires. A directory whose file cannot be deleted is taken out of service.
+pub(crate) async fn take_all(directories: &LogDirectories) -> Option<BrokerEpoch> {
+    let mut epochs = BTreeSet::new();
+    for directory in directories.all() {
+        let taken = take(directory.disk()).await;
+        if let Ok(Some(_)) = taken {
+            directory.points().trust_clean_shutdown();
+        }
+        match taken {
+            Ok(epoch) if directory.role().partitions => drop(epochs.insert(epoch)),
+            Ok(_) => {}
+            Err(error) => {
+                directory.fail(&format!("taking the clean-shutdown file away: {error}"));
+                epochs.insert(None);
+            }
+        }
+    }
+    sometimes!("the log directories disagree on whether the last shutdown was clean", epochs.len() > 1);
+    match epochs.pop_first() {
+        Some(agreed) if epochs.is_empty() && !directories.is_any_offline() => agreed,
+        _ => None,
+    }
+}
+
+/// Writes the file to every working directory, after its recovery points and high watermarks. Fails with the first
+/// error; a directory with an error gets no file.
+pub(crate) async fn write_all(directories: &LogDirectories, epoch: BrokerEpoch) -> Result<(), String> {
+    let mut first = Ok(());
+    for directory in directories.all().iter().filter(|directory| !directory.has_failed()) {
+        let written = write_in(directory, epoch).await;
+        first = first
+            .and(written.map_err(|(what, error)| format!("{}: {what}: {error}", directory.disk().path())));
+    }
+    first
+}
+
+async fn write_in(directory: &LogDirectory, epoch: BrokerEpoch) -> Result<(), (&'static str, io::Error)> {
+    let flushed = directory.points().flush().await;
+    flushed.map_err(|error| ("writing the recovery points", error))?;
+    let flushed = directory.high_watermarks().flush().await;
+    flushed.map_err(|error| ("writing the high watermarks", error))?;
+    let written = write(directory.disk(), epoch).await;
+    written.map_err(|error| ("writing the clean-shutdown file", error))
+}
+
+async fn take(disk: &Arc<dyn Disk>) -> io::Result<Option<BrokerEpoch>> {
+    let text = checkpoint::read_text(disk, FILE).await;
+    match text {
+        Ok(None) => return Ok(None),
+        // an unreadable file proves nothing, and is deleted too
+        Ok(Some(_)) | Err(_) => disk.remove(FILE).await?,
+    }
+    disk.sync_dir("").await?;
+    Ok(text.ok().flatten().as_deref().and_then(parse))
+}
+
+async fn write(disk: &Arc<dyn Disk>, epoch: BrokerEpoch) -> io::Result<()> {
+    checkpoint::replace(disk, FILE, format!("{BEFORE}{epoch}{AFTER}").into_bytes()).await
+}
+
+/// Kafka writes exactly these fields in this order. Any other text is invalid.
+fn parse(text: &str) -> Option<BrokerEpoch> {
+    let compact: String = text.chars().filter(|c| !c.is_whitespace()).collect();
+    let number = compact.strip_prefix(BEFORE)?.strip_suffix(AFTER)?;
+    number.parse().ok().filter(|epoch| *epoch >= 0).map(BrokerEpoch)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_kafkas_format_is_accepted() {
+        assert_eq!(parse("{\"version\":0,\"brokerEpoch\":17}"), Some(BrokerEpoch(17)));
+        assert_eq!(parse("{ \"version\": 0, \"brokerEpoch\": 17 }\n"), Some(BrokerEpoch(17)));
+        for other in [
+            "",
+            "17",
+            "{\"version\":0}",
+            "{\"version\":0,\"brokerEpoch\":-1}",
+            "{\"version\":1,\"brokerEpoch\":17}",
+        ] {
+            assert_eq!(parse(other), None, "{other}");
+        }
+    }
+}
