@@ -2,7 +2,7 @@
 //! request (KAFKA-17642), so that a voter that lost track of the leader does not have to wait for its
 //! election timeout.
 
-use milena_machine::Now;
+use milena_machine::{Now, exponential_backoff};
 use milena_types::{ErrorCode, NodeId};
 
 use crate::role::Role;
@@ -33,7 +33,7 @@ impl Quorum {
             return;
         }
         leader.begin_deadline = now.monotonic.after(leader.begin_pause);
-        leader.begin_pause = (leader.begin_pause * 2).min(period);
+        leader.begin_pause = exponential_backoff(leader.begin_pause, period, 1);
         let epoch = leader.epoch;
         let is_silent = |id: NodeId| {
             leader

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use milena_machine::exponential_backoff;
+
 /// How long an observer's progress is kept after its last fetch.
 pub(crate) const OBSERVER_SESSION: Duration = Duration::from_secs(300);
 
@@ -67,7 +69,7 @@ impl Timeouts {
             position if position >= count => self.election_backoff_max,
             position => {
                 let base = self.election_backoff_max / (1u32 << (count - 1).min(20));
-                (base * (1u32 << (position - 1).min(20))).min(self.election_backoff_max)
+                exponential_backoff(base, self.election_backoff_max, (position - 1).min(20) as u32)
             }
         }
     }

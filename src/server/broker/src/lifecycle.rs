@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use milena_machine::exponential_backoff;
 use milena_metadata::{CommittedReply, Reply, Request, SYNCS_BEFORE_ACK, supported_features};
 use milena_probe::{always, buggify, sometimes};
 use milena_runtime::{Lane, Runtime, select};
@@ -61,7 +62,7 @@ impl Lifecycle {
         let request = self.registration_request();
         let timeout = self.config.server.broker_registration_timeout;
         let deadline = self.runtime.now().monotonic.after(timeout);
-        let mut pause = RETRY;
+        let mut failures = 0;
         loop {
             self.check_directories().await?;
             match self.controller.send(Request::RegisterBroker(request.clone())).await {
@@ -86,8 +87,8 @@ impl Lifecycle {
                 Ok(_) => return Err("the controller answered a registration with something else".to_owned()),
                 Err(_) => sometimes!("a registration found no controller"),
             }
-            self.runtime.sleep(pause).await;
-            pause = (2 * pause).min(RETRY_MAX);
+            self.runtime.sleep(exponential_backoff(RETRY, RETRY_MAX, failures)).await;
+            failures = failures.saturating_add(1);
         }
     }
 

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use milena_client::{Client, ClientError, Isolation, Offset, OffsetSpec, TopicName, TopicPartition};
+use milena_machine::exponential_backoff;
 use milena_streams_core::{Source, Topology};
 use milena_types::ErrorCode;
 
@@ -64,10 +65,10 @@ pub(crate) async fn until_processed(
 ) -> Result<(), ClientError> {
     for source in sources {
         let ends = ends_of(client, source).await?;
-        let mut pause = POLL_MIN;
+        let mut polls = 0;
         while !has_committed(client, group, &ends).await? {
-            client.runtime().sleep(pause).await;
-            pause = (pause * 2).min(POLL_MAX);
+            client.runtime().sleep(exponential_backoff(POLL_MIN, POLL_MAX, polls)).await;
+            polls = polls.saturating_add(1);
         }
     }
     Ok(())

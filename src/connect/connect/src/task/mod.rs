@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use milena_client::TopicName;
 use milena_connect_api::{Config, Context, Error, Offsets, Open, Result};
+use milena_machine::exponential_backoff;
 use milena_runtime::{Runtime, Shared, select};
 
 use crate::assignment::TaskId;
@@ -102,7 +103,8 @@ impl Task {
     /// Doubles with each failure up to `errors.retry.delay.max.ms`, less up to a quarter, so that tasks spread.
     fn delay(&self, failures: u32) -> Duration {
         let most = self.connector.config.parse("errors.retry.delay.max.ms").unwrap_or(DEFAULT_DELAY_MAX_MS);
-        let delay = (FIRST_DELAY * (1 << (failures - 1).min(16))).min(Duration::from_millis(most.max(10)));
+        let delay =
+            exponential_backoff(FIRST_DELAY, Duration::from_millis(most.max(10)), (failures - 1).min(16));
         delay - delay / 1000 * self.runtime().random_below(250) as u32
     }
 

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use milena_machine::exponential_backoff;
 use milena_metadata::{CommittedReply, Partition as RegisteredPartition, Reply, Request, Topic, directory};
 use milena_probe::sometimes;
 use milena_runtime::{Lane, Runtime};
@@ -163,7 +164,7 @@ impl DirectoryReports {
     pub(crate) fn start(self: &Arc<DirectoryReports>) {
         let reports = self.clone();
         self.runtime.spawn(Lane::Control, "assign-directories", async move {
-            let mut pause = RETRY;
+            let mut failures = 0;
             loop {
                 let waiting = reports.queue.next().await;
                 // at least as new as the snapshot that was checked; what cannot be reported yet is checked again with
@@ -178,13 +179,13 @@ impl DirectoryReports {
                     }
                 }
                 if assigned.is_empty() || reports.send(&now, &assigned).await == Some(ErrorCode::None) {
-                    pause = RETRY;
+                    failures = 0;
                     continue;
                 }
                 sometimes!("the controller was told of directories again");
                 reports.queue.put_back(assigned.into_keys().map(|id| (id, ())).collect());
-                reports.runtime.sleep(pause).await;
-                pause = (2 * pause).min(RETRY_MAX);
+                reports.runtime.sleep(exponential_backoff(RETRY, RETRY_MAX, failures)).await;
+                failures = failures.saturating_add(1);
             }
         });
     }

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use milena_client::registry::{RegistryError, Version};
+use milena_machine::exponential_backoff;
 use milena_runtime::select;
 use milena_runtime::sync::oneshot::{self, error::TryRecvError};
 use milena_schema::SchemaId;
@@ -86,7 +87,7 @@ impl Server {
         }
         let deadline = self.runtime.clock.now().after(timeout);
 
-        let mut interval = POLL_INTERVAL_MIN;
+        let mut failures = 0;
         loop {
             match check().await {
                 // A script that waits for a schema often starts before the registry does.
@@ -96,8 +97,9 @@ impl Server {
             if self.is_stopping() {
                 return Err(Error::Unavailable("The server is stopping.".to_owned()));
             }
+            let interval = exponential_backoff(POLL_INTERVAL_MIN, POLL_INTERVAL_MAX, failures);
             self.runtime.sleep_until(self.runtime.clock.now().after(interval).min(deadline)).await;
-            interval = (interval * 2).min(POLL_INTERVAL_MAX);
+            failures += 1;
         }
     }
 

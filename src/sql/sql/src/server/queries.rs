@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_client::{CommittedOffset, CommittedOffsets, Offset, PartitionIndex, TopicName, TopicPartition};
+use milena_machine::exponential_backoff;
 use milena_runtime::{EntryKind, Lane, Shared, io, select};
 use milena_streams::{Streams, Topology, until_caught_up};
 use milena_types::ErrorCode;
@@ -76,7 +77,7 @@ impl Server {
         let current = || {
             self.log.catalogue().queries.get(&id).filter(|it| self.application_id(it) == application).cloned()
         };
-        let mut backoff = BACKOFF_MIN;
+        let mut failures = 0;
         while let Some(query) = current().filter(|_| !self.is_stopping()) {
             let is_outdated = || {
                 self.is_stopping()
@@ -95,8 +96,9 @@ impl Server {
                 continue;
             };
             if self.runtime.clock.now().since(started) > BACKOFF_MAX {
-                backoff = BACKOFF_MIN;
+                failures = 0;
             }
+            let backoff = exponential_backoff(BACKOFF_MIN, BACKOFF_MAX, failures);
             if !is_outdated() {
                 tracing::warn!("query {id} has failed, and starts again in {backoff:?}: {error}");
             }
@@ -104,7 +106,7 @@ impl Server {
                 .report
                 .with_now(|report| report.error = Some((error.to_string(), self.runtime.clock.wall().get())));
             _ = self.runtime.timeout(backoff, self.log.changed.until(is_outdated)).await;
-            backoff = (backoff * 2).min(BACKOFF_MAX);
+            failures = failures.saturating_add(1);
         }
         self.running.with_now(|running| running.remove(&application));
         self.log.changed.raise();
