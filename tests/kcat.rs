@@ -3,8 +3,6 @@
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
 
-#[path = "../src/protocol/batch/tests/shapes/mod.rs"]
-mod shapes;
 mod support;
 
 use std::collections::BTreeMap;
@@ -17,6 +15,7 @@ use std::thread;
 use std::time::Duration;
 
 use milena_batch::{BatchBuilder, Compression, EndMarker, compress};
+use milena_samples::payloads as shapes;
 use milena_types::{ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 use support::{ANY_PORT, PATIENCE, Scratch, Server, book, foreign, free_port, milena};
 

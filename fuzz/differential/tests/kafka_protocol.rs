@@ -4,9 +4,6 @@
 //!
 //! `MILENA_DIFFERENTIAL_ROUNDS` sets the number of inputs for each version of each message.
 
-#[path = "../../../src/protocol/wire/tests/schema_bytes/mod.rs"]
-mod schema_bytes;
-
 mod reserve;
 mod table;
 
@@ -15,10 +12,11 @@ use std::path::Path;
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::{ApiKey as TheirKey, RequestKind, ResponseKind};
+use milena_definitions as schema;
+use milena_samples::messages::{Random, definitions, mutate, random_bytes};
 use milena_wire::{
     ApiKey, DecodeError, DecodeProblem, EncodeProblem, Message, MessageVisitor, decode_prefix, encode,
 };
-use schema_bytes::{Random, mutate, random_bytes, schema};
 use table::{Disagreement, Table};
 
 #[global_allocator]
@@ -234,7 +232,7 @@ fn every_disagreement_with_kafka_protocol_is_explained() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let rounds = std::env::var("MILENA_DIFFERENTIAL_ROUNDS").ok().and_then(|text| text.parse().ok());
     let mut compare = Compare {
-        definitions: schema_bytes::definitions_in(&root.join("../../src/protocol/wire/schema")),
+        definitions: definitions(),
         table: Table::read(&root.join("tests/disagreements.toml")),
         rounds: rounds.unwrap_or(ROUNDS),
         only: std::env::var("MILENA_DIFFERENTIAL_ONLY").ok(),

@@ -1,14 +1,13 @@
 //! Tests of log directories on the real file system, one test for each guarantee of `milena_runtime::disk`.
 
-mod common;
-
 use std::sync::Arc;
 
 use bytes::Bytes;
-use common::{TempDir, host, pattern};
 use milena_host::Host;
 use milena_runtime::io::ErrorKind;
 use milena_runtime::{Disk, Entry, EntryKind, File, Open};
+
+use crate::common::{TempDir, host, pattern};
 
 fn mount(host: &Host, path: &str) -> milena_runtime::io::Result<Arc<dyn Disk>> {
     let storage = host.runtime().storage;

@@ -1,16 +1,15 @@
 //! Tests of the host's lanes, jobs, clocks and entropy.
 
-mod common;
-
 use std::collections::BTreeSet;
 use std::sync::mpsc;
 use std::time::Duration;
 
-use common::host;
 use milena_host::{Host, HostOptions};
 use milena_runtime::sync::oneshot;
 use milena_runtime::{Lane, TimedOut};
 use milena_types::{Instant, Timestamp};
+
+use crate::common::host;
 
 fn thread_name() -> String {
     std::thread::current().name().unwrap_or_default().to_owned()

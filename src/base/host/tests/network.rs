@@ -1,16 +1,15 @@
 //! Tests of TCP connections on the loopback interface.
 
-mod common;
-
 use std::io::IoSlice;
 use std::pin::Pin;
 
 use bytes::Bytes;
-use common::{TempDir, host, pattern};
 use milena_runtime::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt, ErrorKind};
 use milena_runtime::sync::{Notify, oneshot};
 use milena_runtime::{Connection, ConnectionSecurity, Lane, Listener, Open, ReadHalf, Runtime};
 use std::sync::Arc;
+
+use crate::common::{TempDir, host, pattern};
 
 async fn pair(runtime: &Runtime) -> (Connection, Connection) {
     let mut listener = runtime.network.listen("127.0.0.1", 0).await.unwrap();

@@ -4,18 +4,16 @@
 //! and a raw snappy stream that expands to 22 times its size.
 //!
 //! The memory of zstd is allocated by C code, which no Rust allocator can count. So this uses the kernel's
-//! peak value for the process, and there is only one test in this file, because others would change that
-//! value.
+//! peak value for the process, and this is a program of its own with only one test, because others would
+//! change that value.
 #![cfg(target_os = "linux")]
 #![allow(clippy::disallowed_methods, reason = "a test asks the kernel about its own memory")]
-
-mod support;
 
 use std::io::Write;
 
 use bytes::Bytes;
 use milena_batch::*;
-use support::{NOW, batch_of};
+use milena_samples::batches::{NOW, batch_of};
 
 const MIB: usize = 1024 * 1024;
 /// The window size at zstd's default level.

@@ -4,12 +4,9 @@
 
 use bytes::Bytes;
 use milena_batch::*;
-use milena_meter::{Meter, cost};
+use milena_meter::cost;
 use milena_types::*;
 use proptest::prelude::*;
-
-#[global_allocator]
-static METER: Meter = Meter;
 
 const NOW: Timestamp = Timestamp(1_700_000_000_000);
 const MIB: usize = 1024 * 1024;

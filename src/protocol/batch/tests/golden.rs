@@ -3,14 +3,13 @@
 //! them.
 #![allow(clippy::disallowed_methods, reason = "a test reads and leaves files")]
 
-mod sample;
-
 use std::path::Path;
 
 use bytes::Bytes;
 use milena_batch::*;
 use milena_types::*;
-use sample::{COUNT, TIME, golden, headers, key, timestamp, value};
+
+use crate::sample::{COUNT, TIME, golden, headers, key, timestamp, value};
 
 fn sample(codec: Compression) -> Bytes {
     let mut builder = BatchBuilder::new(codec)

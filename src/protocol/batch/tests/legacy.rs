@@ -2,12 +2,11 @@
 //! and compressed with each codec, and rejects damaged ones.
 #![allow(clippy::disallowed_methods, reason = "a test reads files")]
 
-mod sample;
-
 use bytes::Bytes;
 use milena_batch::*;
 use milena_types::*;
-use sample::{COUNT, TIME, golden, key, timestamp, value};
+
+use crate::sample::{COUNT, TIME, golden, key, timestamp, value};
 
 const BASE: i64 = 100;
 

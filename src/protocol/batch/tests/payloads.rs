@@ -5,22 +5,20 @@
 //! (`golden/Verdicts.java`), as in `verdicts.rs`.
 #![allow(clippy::disallowed_methods, reason = "a test leaves a file")]
 
-mod shapes;
-
 use std::collections::BTreeMap;
 use std::path::Path;
 
 use bytes::Bytes;
 use milena_batch::*;
+use milena_samples::batches::NOW;
+use milena_samples::payloads::*;
 use milena_types::*;
-use shapes::support::NOW;
-use shapes::*;
 
 const LIMIT: usize = 1 << 20;
 
 /// Another codec than `codec`, for recompression.
 fn other_codec(codec: Compression) -> Compression {
-    if codec == GZIP { ZSTD } else { GZIP }
+    if codec == Compression::Gzip { Compression::Zstd } else { Compression::Gzip }
 }
 
 /// Milena's results: produced without and with recompression, and read.

@@ -1,12 +1,10 @@
 //! `validate_produce` rejects what Kafka's broker rejects, with the same error code. Each case changes one
 //! thing in a valid batch, corrects length and CRC unless the case is about them, and expects an error.
 
-mod support;
-
 use bytes::Bytes;
 use milena_batch::*;
+use milena_samples::batches::{NOW, batch_of};
 use milena_types::*;
-use support::{NOW, batch_of};
 
 fn rules() -> ProduceRules {
     ProduceRules::defaults(NOW)

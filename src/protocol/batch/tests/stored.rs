@@ -2,12 +2,11 @@
 //! in `golden/java-stored-*.bin`. Records and header are equal, except for codec, length and CRC.
 #![allow(clippy::disallowed_methods, reason = "a test reads files")]
 
-mod sample;
-
 use bytes::Bytes;
 use milena_batch::*;
 use milena_types::*;
-use sample::{COUNT, TIME, golden, headers};
+
+use crate::sample::{COUNT, TIME, golden, headers};
 
 fn rules(codec: Compression) -> ProduceRules {
     ProduceRules { stored_as: Some(StoredAs::codec(codec)), ..ProduceRules::defaults(Timestamp(TIME)) }

@@ -1,8 +1,5 @@
 //! Tests of whole configuration files: the typed values, or the error message with the line.
 
-#[path = "server/variables.rs"]
-mod variables;
-
 use std::collections::BTreeMap;
 use std::time::Duration;
 

@@ -3,21 +3,16 @@
 //! every position of otherwise valid messages, and messages that need as much memory as possible.
 #![allow(clippy::disallowed_macros, reason = "a test prints what it measured")]
 
-mod schema_bytes;
-
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use milena_meter::{Meter, cost};
+use milena_definitions as schema;
+use milena_meter::cost;
+use milena_samples::messages::{Random, definitions, expensive_bytes, random_bytes};
 use milena_wire::{
     BESIDE_BUDGET_BYTES_MAX, BUDGET_BYTES_MIN, DecodeProblem, Decoder, Message, MessageVisitor, budget_of,
     decode_prefix, every_message,
 };
-use schema_bytes::schema;
-use schema_bytes::{Random, definitions, expensive_bytes, random_bytes};
-
-#[global_allocator]
-static METER: Meter = Meter;
 
 /// Decodes `bytes`, and returns the peak memory and whether it succeeded.
 fn decoding<M: Message>(bytes: &[u8], version: i16) -> (usize, bool) {

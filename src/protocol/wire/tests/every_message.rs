@@ -2,14 +2,12 @@
 //! definitions. Decoding and encoding must give the same bytes again, and damaged bytes must not cause a
 //! panic.
 
-mod schema_bytes;
-
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use milena_definitions as schema;
+use milena_samples::messages::{Random, definitions, mutate, random_bytes};
 use milena_wire::{Message, MessageVisitor, decode, encode, every_message};
-use schema_bytes::schema;
-use schema_bytes::{Random, definitions, mutate, random_bytes};
 
 const SEEDS: u64 = 60;
 

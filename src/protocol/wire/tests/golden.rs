@@ -2,14 +2,13 @@
 //! Kafka's classes. Its bytes must be decoded to the same values, field by field, and encoded to the same
 //! bytes.
 
-mod values;
-
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use milena_wire::messages::metadata_response::MetadataResponse;
 use milena_wire::{Message, MessageVisitor, decode, encode, every_message};
-use values::{Names, UNKNOWN_TAGS, Value, actual, differences, expected, names};
+
+use crate::values::{Names, UNKNOWN_TAGS, Value, actual, differences, expected, names};
 
 const MESSAGES: &str = include_str!("../../../../tests/golden/messages.txt");
 

@@ -5,7 +5,6 @@ mod document;
 mod field;
 mod message;
 mod pair;
-mod schema;
 mod shape;
 mod table;
 mod text;
@@ -15,7 +14,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use schema::Message;
+use milena_definitions::Message;
 use text::snake_case;
 
 /// Writes or compares `src/protocol/wire/src/generated` and `docs/protocol.md`.

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use std::fs;
 use std::path::Path;
 
-use super::schema::{Message, Versions};
+use milena_definitions::{Message, Versions};
 
 const SERVICE: &str = "src/server/broker/src/service.rs";
 

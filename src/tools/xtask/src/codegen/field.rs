@@ -3,7 +3,8 @@
 
 use std::fmt::Write;
 
-use super::schema::{Field, Message, Struct, Type, Versions};
+use milena_definitions::{Field, Message, Struct, Type, Versions};
+
 use super::shape::{default_value, has_tags, is_optional, live_fields};
 use super::text::{Condition, condition, field_name, local_name, number, scalar, scalar_size};
 

@@ -1,10 +1,11 @@
 //! Generates the Rust file of a message: its structs, their defaults, and their codec. rustfmt formats the
 //! output.
 
+use milena_definitions::{Field, Message, Struct, Versions};
+
 use super::field::Lines;
 use std::fmt::Write;
 
-use super::schema::{Field, Message, Struct, Versions};
 use super::shape::{default_value, has_tags, is_optional, live_fields};
 use super::text::{Condition, condition, doc, field_name, prose, rust_type, snake_case, version_words};
 

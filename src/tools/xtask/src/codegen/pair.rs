@@ -2,7 +2,8 @@
 
 use std::fmt::Write;
 
-use super::schema::Message;
+use milena_definitions::Message;
+
 use super::table::header;
 use super::text::snake_case;
 

@@ -1,6 +1,6 @@
 //! What a definition means for the generated struct: which fields it has, which are optional, and their defaults.
 
-use super::schema::{Field, Message, Struct, Type, Versions};
+use milena_definitions::{Field, Message, Struct, Type, Versions};
 
 /// The fields that exist in any version of the struct.
 pub fn live_fields(one: &Struct) -> Vec<&Field> {

@@ -3,7 +3,8 @@
 
 use std::fmt::Write;
 
-use super::schema::{Message, Versions};
+use milena_definitions::{Message, Versions};
+
 use super::text::snake_case;
 
 /// `mod.rs` of the messages.

@@ -1,6 +1,6 @@
 //! Text of generated code: names, conditions on versions, and doc comments.
 
-use super::schema::{Type, Versions};
+use milena_definitions::{Type, Versions};
 
 /// `KRaftVersionRecord` → `k_raft_version_record`.
 pub fn snake_case(name: &str) -> String {

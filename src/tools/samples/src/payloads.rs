@@ -1,19 +1,16 @@
 //! Payloads that no codec writes and records that no client writes. They are written by hand, so that their
 //! bytes do not depend on a codec's version.
-#![allow(dead_code, reason = "each test target uses a part of this")]
-
-#[path = "../support/mod.rs"]
-pub mod support;
 
 use bytes::Bytes;
 use milena_batch::*;
-use support::batch_of;
 use twox_hash::XxHash32;
 
-pub const LZ4: Compression = Compression::Lz4;
-pub const GZIP: Compression = Compression::Gzip;
-pub const SNAPPY: Compression = Compression::Snappy;
-pub const ZSTD: Compression = Compression::Zstd;
+use crate::batches::batch_of;
+
+const LZ4: Compression = Compression::Lz4;
+const GZIP: Compression = Compression::Gzip;
+const SNAPPY: Compression = Compression::Snappy;
+const ZSTD: Compression = Compression::Zstd;
 
 fn varint(value: i64) -> Vec<u8> {
     let mut raw = ((value << 1) ^ (value >> 63)) as u64;

@@ -1,5 +1,4 @@
 //! The sample of `golden/Golden.java`. Both must be changed together.
-#![allow(dead_code, reason = "each test uses a part of it")]
 
 use std::path::Path;
 

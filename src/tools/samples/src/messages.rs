@@ -1,25 +1,17 @@
 //! Writes random messages directly from Kafka's JSON definitions, for any message at any version. It shares
 //! only the parser of the definitions with the code generator.
 
-#![allow(dead_code, reason = "each test uses a part of it")]
 #![allow(clippy::disallowed_methods, reason = "a test reads the definitions from files")]
-
-#[path = "../../../../tools/xtask/src/codegen/schema.rs"]
-pub mod schema;
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use milena_definitions::{Field, Message, Struct, Type, Versions};
 use milena_machine::{Rng, SplitMix64};
-use schema::{Field, Message, Struct, Type, Versions};
 
 /// Reads every definition that is in use, by name.
 pub fn definitions() -> BTreeMap<String, Message> {
-    definitions_in(&Path::new(env!("CARGO_MANIFEST_DIR")).join("schema"))
-}
-
-/// Reads every definition under `root` that is in use, by name.
-pub fn definitions_in(root: &Path) -> BTreeMap<String, Message> {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../protocol/wire/schema");
     let mut found = BTreeMap::new();
     for folder in std::fs::read_dir(root).expect("schema") {
         for file in std::fs::read_dir(folder.expect("folder").path()).expect("files") {
@@ -36,18 +28,21 @@ pub fn definitions_in(root: &Path) -> BTreeMap<String, Message> {
 pub struct Random(SplitMix64);
 
 impl Random {
+    /// The same seed gives the same choices.
     pub fn new(seed: u64) -> Random {
         Random(SplitMix64::new(seed))
     }
 
-    pub fn next(&mut self) -> u64 {
+    fn next(&mut self) -> u64 {
         self.0.next_u64()
     }
 
+    /// A number below `end`.
     pub fn below(&mut self, end: usize) -> usize {
         (self.next() % end as u64) as usize
     }
 
+    /// True once in `count` calls, on average.
     pub fn one_in(&mut self, count: usize) -> bool {
         self.below(count) == 0
     }
@@ -72,7 +67,7 @@ pub fn mutate(random: &mut Random, bytes: &mut Vec<u8>) {
     }
 }
 
-pub fn varint(out: &mut Vec<u8>, mut value: u32) {
+fn varint(out: &mut Vec<u8>, mut value: u32) {
     while value >= 128 {
         out.push((value % 128) as u8 + 128);
         value /= 128;

@@ -1,5 +1,6 @@
 //! Parses Kafka's message definitions, which are JSON files. Missing parts get the same defaults as in
 //! Kafka's own parser.
+#![allow(missing_docs, reason = "fields and types have the names that they have in the definitions")]
 
 use serde_json::Value;
 
@@ -17,6 +18,7 @@ pub struct Versions {
 impl Versions {
     pub const NONE: Versions = Versions { low: 0, high: -1 };
 
+    /// Parses `none`, `3`, `3+` or `3-5`.
     pub fn parse(text: &str) -> Result<Versions, String> {
         let number =
             |part: &str| part.parse::<i16>().map_err(|_| format!("`{text}` is not a range of versions"));
@@ -36,11 +38,13 @@ impl Versions {
         self.low > self.high
     }
 
+    /// The versions that are in both ranges.
     pub fn and(self, other: Versions) -> Versions {
         let both = Versions { low: self.low.max(other.low), high: self.high.min(other.high) };
         if both.is_empty() { Versions::NONE } else { both }
     }
 
+    /// Whether all versions of `other` are in this range.
     pub fn covers(self, other: Versions) -> bool {
         other.is_empty() || self.low <= other.low && other.high <= self.high
     }

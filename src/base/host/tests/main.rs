@@ -1,0 +1,6 @@
+//! Tests of the host on real threads, files and sockets. `application` and `process` are programs of their own.
+
+mod common;
+mod disk;
+mod lanes;
+mod network;

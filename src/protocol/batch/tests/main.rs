@@ -1,0 +1,14 @@
+//! Tests of record batches through the crate's public API. `bomb` is a program of its own.
+
+mod bounds;
+mod golden;
+mod legacy;
+mod payloads;
+mod rules;
+mod sample;
+mod stored;
+mod verdicts;
+
+/// Counts the memory of each thread apart, so the tests of `bounds` can run beside the others.
+#[global_allocator]
+static METER: milena_meter::Meter = milena_meter::Meter;
