@@ -13,6 +13,6 @@ pub struct ServiceConfig {
     pub node_id: NodeId,
     /// The node's properties.
     pub settings: Settings,
-    /// The authorizer, which the [`Controller`] must have as well.
+    /// The authorizer, which the [`Controller`](crate::Controller) must have as well.
     pub authorizer: Option<Authorizer>,
 }

@@ -11,6 +11,8 @@ const PROVIDERS: &str = "config.providers";
 
 /// The directory in which the images look for stores and for files with their passwords.
 pub(crate) const SECRETS: &str = "/etc/kafka/secrets";
+/// The stores for which `KAFKA_…_FILENAME` names a file in that directory.
+pub(crate) const STORES: [&str; 2] = ["ssl.keystore", "ssl.truststore"];
 
 /// The sources that providers read from.
 pub trait ConfigSources {

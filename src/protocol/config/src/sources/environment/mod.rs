@@ -15,7 +15,7 @@ pub(crate) use variables::Variables;
 use crate::key::{Key, Kind};
 use crate::network::Network;
 use crate::security::MECHANISMS;
-use crate::sources::providers::{SECRETS, password_in_file};
+use crate::sources::providers::{SECRETS, STORES, password_in_file};
 use crate::value::Value;
 use crate::{Origin, Setting, broker_key, keys};
 
@@ -44,9 +44,6 @@ const ALSO_OF_CLIENTS: [&str; 6] = [
     "request.timeout.ms",
     "socket.connection.",
 ];
-
-/// The stores for which `KAFKA_…_FILENAME` names a file in [`SECRETS`].
-const STORES: [&str; 2] = ["ssl.keystore", "ssl.truststore"];
 
 const CLIENT_AUTH: &str = "ssl.client.auth";
 const LISTENERS: &str = "listeners";
