@@ -1,7 +1,7 @@
 //! The log directories of this node: which are online, which one gets a new partition, and when the node must stop. A
 //! failed directory does not affect the others, unless it holds the metadata log: then the node stops.
 
-pub(crate) mod directory;
+pub(crate) mod log_directory;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use milena_probe::{always, sometimes};
 use milena_runtime::{Runtime, Shared, Signal};
 use milena_types::DirectoryId;
 
-use crate::log_directories::directory::LogDirectory;
+use crate::log_directories::log_directory::LogDirectory;
 
 /// All log directories. Clones share them.
 #[derive(Clone)]

@@ -7,7 +7,7 @@ use milena_probe::{buggify, sometimes};
 use milena_runtime::{Lane, Runtime, select};
 
 use crate::log_directories::LogDirectories;
-use crate::log_directories::directory::LogDirectory;
+use crate::log_directories::log_directory::LogDirectory;
 use crate::metadata_view::MetadataView;
 use crate::snapshot::Hosted;
 

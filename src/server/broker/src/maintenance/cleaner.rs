@@ -14,7 +14,7 @@ use milena_runtime::{Lane, Runtime};
 use milena_types::{Offset, Timestamp};
 
 use crate::log_directories::LogDirectories;
-use crate::log_directories::directory::LogDirectory;
+use crate::log_directories::log_directory::LogDirectory;
 use crate::maintenance::cleaning_schedule::{AfterFailure, CleaningSchedule, after_failure};
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;

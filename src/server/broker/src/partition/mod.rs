@@ -28,7 +28,7 @@ use milena_types::{
 };
 
 use crate::fetch::purgatory::Purgatory;
-use crate::log_directories::directory::LogDirectory;
+use crate::log_directories::log_directory::LogDirectory;
 use crate::replication_throttles::{Throttled, Throttles};
 use condition::{Completeness, Repair};
 use flush::FlushState;

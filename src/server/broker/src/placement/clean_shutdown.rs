@@ -11,7 +11,7 @@ use milena_runtime::{Disk, io};
 use milena_types::BrokerEpoch;
 
 use crate::log_directories::LogDirectories;
-use crate::log_directories::directory::LogDirectory;
+use crate::log_directories::log_directory::LogDirectory;
 
 const FILE: &str = ".kafka_cleanshutdown";
 const BEFORE: &str = "{\"version\":0,\"brokerEpoch\":";

@@ -10,7 +10,7 @@ use milena_runtime::{Runtime, io};
 use milena_types::{DirectoryId, Offset, TopicId, TopicIdPartition, TopicPartition};
 
 use crate::log_directories::LogDirectories;
-use crate::log_directories::directory::LogDirectory;
+use crate::log_directories::log_directory::LogDirectory;
 use crate::partition::condition::Completeness;
 use crate::partition::settings::BrokerSettings;
 use crate::partition::{Partition, PartitionServices};

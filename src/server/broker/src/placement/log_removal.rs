@@ -10,7 +10,7 @@ use milena_runtime::{Entropy, io};
 use milena_types::{TopicId, Uuid};
 
 use crate::log_directories::LogDirectories;
-use crate::log_directories::directory::LogDirectory;
+use crate::log_directories::log_directory::LogDirectory;
 
 /// Removes logs from the log directories of this node.
 #[derive(Clone)]

@@ -19,7 +19,7 @@ use milena_runtime::{Lane, Runtime, Shared};
 use milena_types::{DirectoryId, Instant, LeaderEpoch, Offset, TopicIdPartition};
 
 use crate::log_directories::LogDirectories;
-use crate::log_directories::directory::LogDirectory;
+use crate::log_directories::log_directory::LogDirectory;
 use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
 use crate::partition::batch_chunks::chunks;

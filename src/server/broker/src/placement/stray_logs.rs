@@ -11,7 +11,7 @@ use milena_metalog::names::DIR as METADATA_LOG;
 use milena_probe::sometimes;
 use milena_types::{NodeId, Offset, TopicId};
 
-use crate::log_directories::directory::LogDirectory;
+use crate::log_directories::log_directory::LogDirectory;
 use crate::placement::log_removal::LogRemoval;
 
 /// A directory that file systems create.

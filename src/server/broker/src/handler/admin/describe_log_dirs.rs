@@ -15,7 +15,7 @@ use milena_wire::messages::describe_log_dirs_response::{
 
 use crate::broker::Broker;
 use crate::handler::undecodable;
-use crate::log_directories::directory::LogDirectory;
+use crate::log_directories::log_directory::LogDirectory;
 use crate::partition::Partition;
 use crate::placement::replica_moves::Move;
 use crate::snapshot::{Hosted, Snapshot};
