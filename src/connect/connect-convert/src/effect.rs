@@ -2,7 +2,8 @@
 
 use milena_connect_api::Config;
 
-use crate::catalogue::{Class, Role, find_class};
+use crate::catalogue::find_class;
+use crate::class::{Class, Role};
 use crate::converter::{BINARY_CLASS, DELEGATE};
 
 /// What becomes of a key.

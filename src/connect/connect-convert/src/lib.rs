@@ -5,6 +5,7 @@
 
 mod cache;
 mod catalogue;
+mod class;
 mod converter;
 mod effect;
 mod java;
@@ -14,7 +15,8 @@ mod registry;
 mod transform;
 
 pub use cache::value_weight;
-pub use catalogue::{Class, Role, classes, find_class};
+pub use catalogue::{classes, find_class};
+pub use class::{Class, Role};
 pub use converter::{Converter, DEFAULT_HEADER_CONVERTER, HeaderConverter};
 pub use effect::{Effect, effect};
 pub use java::{plain_text, to_java_string};

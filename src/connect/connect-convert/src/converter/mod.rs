@@ -14,7 +14,7 @@ use milena_connect_api::{Config, Data, Error, Key, Problem, Result, Type};
 use milena_runtime::Runtime;
 use simple::SimpleConverter;
 
-use crate::catalogue::{Class, Role, checked, is_named};
+use crate::class::{Class, Role, checked, is_named};
 use crate::registry::{self, RegistryConverter, Settings};
 
 /// The class of `header.converter` unless a configuration names another.

@@ -18,7 +18,7 @@ use milena_schema::{Format, Level, MAX_DEPENDENCIES, Policy, SchemaId};
 
 use crate::MAX_DEPTH;
 use crate::cache::{CACHE_BYTES_MAX, SchemaCache};
-use crate::catalogue::Invalid;
+use crate::class::Invalid;
 use crate::json::Json;
 use crate::model::refuse;
 

@@ -12,7 +12,7 @@ use super::shape::{
 };
 use super::{Build, Built, Definition, Side, on_data, on_record};
 use crate::cache::SchemaCache;
-use crate::catalogue::Invalid;
+use crate::class::Invalid;
 use crate::converter::REPLACE_NULL;
 use crate::model::{Budget, or_default, refuse, required, structure, value_name};
 

@@ -13,7 +13,7 @@ use super::shape::{
 };
 use super::{Build, Built, Definition, Side, on_record};
 use crate::cache::SchemaCache;
-use crate::catalogue::Invalid;
+use crate::class::Invalid;
 use crate::converter::{REPLACE_NULL, guess_type};
 use crate::java::DatePattern;
 use crate::model::{Logical, or_default, refuse};

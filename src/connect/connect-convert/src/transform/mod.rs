@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use milena_connect_api::{Config, Data, Error, Key, KeyType, Origin, Problem, Record, Result};
 use predicate::Predicate;
 
-use crate::catalogue::{Class, Invalid, Role, checked, is_named};
+use crate::class::{Class, Invalid, Role, checked, is_named};
 use crate::converter::fatal;
 
 /// The most transforms of one connector.

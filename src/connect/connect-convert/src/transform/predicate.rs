@@ -5,7 +5,7 @@ use milena_text::pattern::Pattern;
 
 use super::metadata::{compile, undecided};
 use super::{Checked, named};
-use crate::catalogue::{Class, Invalid, Role, checked};
+use crate::class::{Class, Invalid, Role, checked};
 
 #[derive(Clone)]
 pub enum Predicate {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use milena_connect_api::{Config, Data, Error, Field, Key, KeyType, Result, Schema, Value};
 
-use crate::catalogue::Invalid;
+use crate::class::Invalid;
 use crate::model::{refuse, structure, value_name};
 
 pub const FIELDS: Key = Key::required("fields", KeyType::List, "The names of the fields.");

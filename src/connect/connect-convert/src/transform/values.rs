@@ -9,7 +9,7 @@ use milena_text::float::parse_float;
 use super::shape::{FIELDS, Shape, entry, non_empty_list, text, with_fields};
 use super::{Build, Built, Definition, Side, on_data};
 use crate::cache::SchemaCache;
-use crate::catalogue::Invalid;
+use crate::class::Invalid;
 use crate::converter::REPLACE_NULL;
 use crate::java::{DatePattern, Decimal, iso_text, to_java_string};
 use crate::model::{

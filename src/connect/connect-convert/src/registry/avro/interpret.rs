@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use milena_connect_api::{Config, Field, Result, Schema, Type, Value};
 
-use super::read::decode;
+use super::decode::decode;
 use super::types::{Id, Kind, Member, Node, Types};
 use super::write::write_default;
 use super::{

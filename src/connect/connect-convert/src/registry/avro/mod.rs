@@ -1,5 +1,6 @@
 //! Avro, mapped to Connect's data model as Confluent's `AvroConverter` maps it.
 
+mod decode;
 mod describe;
 mod interpret;
 mod read;

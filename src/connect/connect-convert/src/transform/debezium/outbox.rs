@@ -8,7 +8,7 @@ use milena_connect_api::{Config, Data, Error, Field, Header, Key, Record, Result
 
 use super::expand::Expansion;
 use super::{envelope, field};
-use crate::catalogue::Invalid;
+use crate::class::Invalid;
 use crate::model::{or_default, refuse, structure};
 use crate::transform::metadata::Router;
 use crate::transform::shape::text;

@@ -7,7 +7,7 @@ use milena_connect_api::{Config, Data, Field, Key, Result, Schema, Type, Value};
 
 use super::envelope;
 use crate::cache::SchemaCache;
-use crate::catalogue::Invalid;
+use crate::class::Invalid;
 use crate::model::{refuse, required};
 use crate::transform::metadata::Router;
 use crate::transform::shape::{Shape, text, with_fields};
