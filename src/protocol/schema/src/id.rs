@@ -36,7 +36,10 @@ impl fmt::Display for SchemaId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             SchemaId::Id(id) => write!(f, "{id}"),
-            SchemaId::Guid(guid) => write!(f, "{}", apache_avro::Uuid::from_bytes(*guid)),
+            SchemaId::Guid(guid) => {
+                let hex = format!("{:032x}", u128::from_be_bytes(*guid));
+                write!(f, "{}-{}-{}-{}-{}", &hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..])
+            }
         }
     }
 }

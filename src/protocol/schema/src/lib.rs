@@ -27,6 +27,7 @@ mod settings;
 #[cfg(test)]
 mod tests;
 
+#[cfg(feature = "avro-serde")]
 pub use avro::AvroCodec;
 pub use error::Error;
 pub use id::SchemaId;

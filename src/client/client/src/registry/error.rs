@@ -44,6 +44,7 @@ impl RegistryError {
         RegistryError::Schema(error.to_string())
     }
 
+    #[cfg(feature = "registry")]
     pub(super) fn data(error: impl ToString) -> RegistryError {
         RegistryError::Data(error.to_string())
     }

@@ -1,7 +1,8 @@
 //! A client of a Schema Registry, Milena's or Confluent's, and serialisers for serde types. It needs the cargo
-//! feature `registry`.
+//! feature `registry`; `registry-client` gives the client without the serialisers.
 //!
 //! ```no_run
+//! # #[cfg(feature = "registry")]
 //! use milena_client::registry::{Deserializer, Format, Registry, SchemaSource, Serializer};
 //!
 //! #[derive(serde::Serialize, serde::Deserialize)]
@@ -9,6 +10,7 @@
 //!     id: i64,
 //! }
 //!
+//! # #[cfg(feature = "registry")]
 //! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
 //! let registry = Registry::new(&milena_host::current(), "http://localhost:8081".parse()?);
 //! let schema = r#"{"type": "record", "name": "Order", "fields": [{"name": "id", "type": "long"}]}"#;
@@ -22,11 +24,15 @@
 
 mod cache;
 mod error;
+mod part;
 mod rest;
+#[cfg(feature = "registry")]
 mod serializer;
 
 pub use error::RegistryError;
 pub use milena_http::{InvalidUrl, Url};
 pub use milena_schema::{Format, Level, Policy, Schema, SchemaId};
+pub use part::RecordPart;
 pub use rest::{Reference, Registry, SchemaSource, SubjectVersion, Version};
-pub use serializer::{Deserializer, RecordPart, Serializer};
+#[cfg(feature = "registry")]
+pub use serializer::{Deserializer, Serializer};

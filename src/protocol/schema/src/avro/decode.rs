@@ -2,6 +2,8 @@
 
 use std::fmt::{Debug, Display, Write};
 
+use num_bigint::{BigInt, Sign};
+
 use super::input::Input;
 use super::{Avro, Kind, Type, TypeId};
 use crate::MAX_DECODED_BYTES;
@@ -110,12 +112,20 @@ impl Decoder<'_> {
     }
 }
 
-/// A big-endian two's complement integer, divided by ten to the power of `scale`.
+/// A big-endian two's complement integer, divided by ten to the power of `scale`, as Java's `BigDecimal` prints it.
 fn decimal(bytes: &[u8], scale: usize) -> String {
-    let mut number =
-        apache_avro::BigDecimal::from(-i32::from(bytes.first().is_some_and(|byte| *byte >= 0x80)));
-    for byte in bytes {
-        number = number * 256 + i32::from(*byte);
+    let unscaled = BigInt::from_signed_bytes_be(bytes);
+    let sign = if unscaled.sign() == Sign::Minus { "-" } else { "" };
+    let digits = unscaled.magnitude().to_string();
+
+    if scale > digits.len() + 5 {
+        let (first, rest) = digits.split_at(1);
+        let point = if rest.is_empty() { "" } else { "." };
+        return format!("{sign}{first}{point}{rest}E-{}", scale - rest.len());
     }
-    apache_avro::BigDecimal::new(number.into_bigint_and_exponent().0, scale as i64).to_string()
+
+    let padded = format!("{digits:0>width$}", width = scale + 1);
+    let (whole, fraction) = padded.split_at(padded.len() - scale);
+    let point = if fraction.is_empty() { "" } else { "." };
+    format!("{sign}{whole}{point}{fraction}")
 }

@@ -3,6 +3,7 @@
 //! The crate `apache-avro` only encodes serde values here. Its parser refuses defaults that existing registries
 //! hold, and forgets the order of attributes, which is part of the stored text.
 
+#[cfg(feature = "avro-serde")]
 mod codec;
 mod compatibility;
 mod decode;
@@ -14,6 +15,7 @@ mod validate;
 
 use std::collections::BTreeSet;
 
+#[cfg(feature = "avro-serde")]
 pub use codec::AvroCodec;
 pub(crate) use compatibility::AvroRules;
 pub(crate) use print::Style;

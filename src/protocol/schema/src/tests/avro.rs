@@ -1,9 +1,6 @@
 //! Avro: Java's verdicts, stored text, references, and records.
 
-use serde::{Deserialize, Serialize};
-
 use super::*;
-use crate::AvroCodec;
 use crate::Format::Avro;
 
 /// The generated schemas that only Java refuses. Each refers to a type whose definition is not complete yet.
@@ -134,8 +131,13 @@ fn records_are_decoded_to_json() {
     assert!(decode(&record("R", r#"{"name":"r","type":"R"}"#), &[]).contains("deeper"));
 }
 
+#[cfg(feature = "avro-serde")]
 #[test]
 fn serde_values_are_read_with_a_newer_schema() {
+    use serde::{Deserialize, Serialize};
+
+    use crate::AvroCodec;
+
     #[derive(Debug, PartialEq, Serialize, Deserialize)]
     #[serde(rename = "Order")]
     struct Old {

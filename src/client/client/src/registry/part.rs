@@ -1,0 +1,29 @@
+//! Finds the schema id of a key or value.
+
+use std::borrow::Cow;
+
+use milena_batch::Header;
+use milena_schema::SchemaId;
+
+/// The key or the value of a record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RecordPart {
+    /// The key.
+    Key,
+    /// The value.
+    Value,
+}
+
+impl RecordPart {
+    /// The schema id and the payload of `data`, which is this part of a record. An id in `headers` comes first.
+    pub fn split<'a>(self, data: &'a [u8], headers: &[Header]) -> Option<(SchemaId, Cow<'a, [u8]>)> {
+        let name = if self == RecordPart::Key { "__key_schema_id" } else { "__value_schema_id" };
+        match headers.iter().rfind(|header| header.key == name).and_then(|header| header.value.as_deref()) {
+            // Protobuf's message indexes follow the id, wherever that is
+            Some(header) => {
+                SchemaId::split(header).map(|(id, indexes)| (id, [indexes, data].concat().into()))
+            }
+            None => SchemaId::split(data).map(|(id, payload)| (id, payload.into())),
+        }
+    }
+}
