@@ -23,12 +23,27 @@ impl SchemaId {
         }
     }
 
+    /// Appends the magic byte and the id.
+    #[inline]
+    pub fn put(self, out: &mut Vec<u8>) {
+        match self {
+            SchemaId::Id(id) => {
+                out.push(0);
+                out.extend_from_slice(&id.to_be_bytes());
+            }
+            SchemaId::Guid(guid) => {
+                out.push(1);
+                out.extend_from_slice(&guid);
+            }
+        }
+    }
+
     /// The magic byte, the id, and then `payload`.
     pub fn frame(self, payload: &[u8]) -> Vec<u8> {
-        match self {
-            SchemaId::Id(id) => [&[0][..], &id.to_be_bytes(), payload].concat(),
-            SchemaId::Guid(guid) => [&[1][..], &guid, payload].concat(),
-        }
+        let mut framed = Vec::with_capacity(size_of::<SchemaId>() + payload.len());
+        self.put(&mut framed);
+        framed.extend_from_slice(payload);
+        framed
     }
 }
 

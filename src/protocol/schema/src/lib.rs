@@ -14,18 +14,19 @@
 //! # Ok::<(), milena_schema::Error>(())
 //! ```
 
-mod avro;
+pub mod avro;
 mod comparison;
 mod document;
 mod error;
 mod id;
 mod incompatibility;
 mod json;
-mod protobuf;
+pub mod protobuf;
 mod schema;
 mod settings;
 #[cfg(test)]
 mod tests;
+pub mod varint;
 
 #[cfg(feature = "avro-serde")]
 pub use avro::AvroCodec;

@@ -81,6 +81,8 @@ impl Schema {
         }
     }
 
+    /// The types of an Avro schema; `None` for other formats.
+    #[cfg(any(test, feature = "avro-serde"))]
     pub(crate) fn avro(&self) -> Option<Arc<Avro>> {
         if let Model::Avro(avro) = &self.model { Some(avro.clone()) } else { None }
     }
@@ -218,6 +220,15 @@ impl Schema {
         match &self.model {
             Model::Protobuf(protobuf) => protobuf.message(payload),
             _ => refuse!("the schema type is {}, not PROTOBUF", self.format()),
+        }
+    }
+
+    /// The top-level Protobuf message with the full name `name`, or the first one, and the indexes that select it
+    /// in a record. `None` if there is no such message.
+    pub fn find_message(&self, name: Option<&str>) -> Option<(prost_reflect::MessageDescriptor, Vec<u8>)> {
+        match &self.model {
+            Model::Protobuf(protobuf) => protobuf.find_message(name),
+            _ => None,
         }
     }
 

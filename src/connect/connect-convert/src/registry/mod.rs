@@ -263,8 +263,7 @@ impl RegistryConverter {
 
 fn framed(binding: &Binding, data: &Data) -> Result<Option<Bytes>> {
     let mut out = Vec::with_capacity(256);
-    out.push(0);
-    out.extend_from_slice(&binding.id.to_be_bytes());
+    SchemaId::Id(binding.id).put(&mut out);
     binding.writer.write(data, &mut out)?;
     Ok(Some(out.into()))
 }
@@ -416,12 +415,4 @@ fn symbols<'a>(schema: &'a Schema, parameter: &'a str) -> impl Iterator<Item = (
         Some((name.strip_prefix(parameter)?.strip_prefix('.')?, &**value))
     };
     schema.parameters.iter().filter_map(symbol)
-}
-
-fn zigzag(number: i64) -> u64 {
-    ((number << 1) ^ (number >> 63)) as u64
-}
-
-fn varint(number: u64, out: &mut Vec<u8>) {
-    prost_reflect::prost::encoding::encode_varint(number, out);
 }

@@ -10,7 +10,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::input::Input;
-use super::resolve::put_bytes;
+use super::output::put_bytes;
 use super::{Avro, Kind};
 use crate::Schema;
 use crate::error::{Error, refuse};

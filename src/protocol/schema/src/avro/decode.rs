@@ -44,7 +44,7 @@ impl Decoder<'_> {
     }
 
     fn string(&mut self) -> Result<()> {
-        let text = str::from_utf8(self.input.bytes()?).map_err(Error::new)?;
+        let text = self.input.string()?;
         self.put(Quoted(text))
     }
 
@@ -69,18 +69,35 @@ impl Decoder<'_> {
         let (of, depth) = (&self.avro.types[id], deeper(depth)?);
         match &of.kind {
             Kind::Null | Kind::Undefined => self.put("null"),
-            Kind::Boolean => self.input.array().and_then(|[byte]| self.put(byte != 0)),
-            Kind::Int | Kind::Long => self.input.long().and_then(|number| self.put(number)),
-            Kind::Float => self.input.array().and_then(|bytes| self.float(f32::from_le_bytes(bytes))),
-            Kind::Double => self.input.array().and_then(|bytes| self.float(f64::from_le_bytes(bytes))),
+            Kind::Boolean => {
+                let [byte] = self.input.array()?;
+                self.put(byte != 0)
+            }
+            Kind::Int | Kind::Long => {
+                let number = self.input.long()?;
+                self.put(number)
+            }
+            Kind::Float => {
+                let number = f32::from_le_bytes(self.input.array()?);
+                self.float(number)
+            }
+            Kind::Double => {
+                let number = f64::from_le_bytes(self.input.array()?);
+                self.float(number)
+            }
             Kind::String => self.string(),
-            Kind::Bytes => self.input.size().and_then(|size| self.bytes(of, size)),
+            Kind::Bytes => {
+                let size = self.input.size()?;
+                self.bytes(of, size)
+            }
             Kind::Fixed(size) => self.bytes(of, *size),
             Kind::Enum { symbols, .. } => {
-                self.input.choice(symbols).and_then(|symbol| self.put(Quoted(symbol)))
+                let symbol = self.input.choice(symbols)?;
+                self.put(Quoted(symbol))
             }
             Kind::Union(branches) => {
-                self.input.choice(branches).and_then(|branch| self.value(*branch, depth))
+                let branch = self.input.choice(branches)?;
+                self.value(*branch, depth)
             }
             Kind::Array(items) => self.blocks(['[', ']'], |decoder| decoder.value(*items, depth)),
             Kind::Map(values) => self.blocks(['{', '}'], |decoder| {
@@ -102,7 +119,7 @@ impl Decoder<'_> {
     fn blocks(&mut self, [open, close]: [char; 2], item: impl Fn(&mut Self) -> Result<()>) -> Result<()> {
         self.put(open)?;
         let mut separator = "";
-        while let count @ 1.. = self.input.block()? {
+        while let count @ 1.. = self.input.limited_block()? {
             for _ in 0..count {
                 self.put(std::mem::replace(&mut separator, ","))?;
                 item(self)?;

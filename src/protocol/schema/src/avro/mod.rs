@@ -8,6 +8,7 @@ mod codec;
 mod compatibility;
 mod decode;
 mod input;
+mod output;
 mod parse;
 mod print;
 mod resolve;
@@ -18,6 +19,8 @@ use std::collections::BTreeSet;
 #[cfg(feature = "avro-serde")]
 pub use codec::AvroCodec;
 pub(crate) use compatibility::AvroRules;
+pub use input::{Input, Malformed};
+pub use output::{put_block, put_bytes, put_long};
 pub(crate) use print::Style;
 
 use crate::document::{Json, Object};

@@ -3,6 +3,7 @@
 
 use super::compatibility::{kinds_match, names_match};
 use super::input::Input;
+use super::output::{put_bytes, put_long};
 use super::{Avro, Field, Kind, TypeId};
 use crate::MAX_DECODED_BYTES;
 use crate::document::Json;
@@ -138,7 +139,7 @@ impl Resolver<'_> {
                 }
             }
             (Kind::Array(from), Kind::Array(to)) | (Kind::Map(from), Kind::Map(to)) => {
-                while let count @ 1.. = self.input.block()? {
+                while let count @ 1.. = self.input.limited_block()? {
                     put_long(count as i64, out);
                     for _ in 0..count {
                         if let Kind::Map(_) = written.kind {
@@ -197,23 +198,9 @@ impl Resolver<'_> {
     }
 }
 
-fn put_long(number: i64, out: &mut Vec<u8>) {
-    let mut zigzag = ((number << 1) ^ (number >> 63)) as u64;
-    while zigzag >= 0x80 {
-        out.push(zigzag as u8 | 0x80);
-        zigzag >>= 7;
-    }
-    out.push(zigzag as u8);
-}
-
 fn put_float(kind: &Kind, number: f64, out: &mut Vec<u8>) {
     match kind {
         Kind::Float => out.extend((number as f32).to_le_bytes()),
         _ => out.extend(number.to_le_bytes()),
     }
-}
-
-pub(super) fn put_bytes(bytes: &[u8], out: &mut Vec<u8>) {
-    put_long(bytes.len() as i64, out);
-    out.extend(bytes);
 }

@@ -2,13 +2,12 @@
 
 use std::io;
 
-use prost_reflect::prost::encoding::decode_varint;
-use prost_reflect::{DynamicMessage, Kind, MessageDescriptor, SerializeOptions};
+use prost_reflect::{DynamicMessage, Kind, SerializeOptions};
 
 use super::Protobuf;
 use crate::MAX_DECODED_BYTES;
 use crate::document::Json;
-use crate::error::{Error, Result, deeper, refuse};
+use crate::error::{Error, Result, deeper};
 
 impl Protobuf {
     pub fn decode(&self, mut payload: &[u8]) -> Result<String> {
@@ -22,33 +21,6 @@ impl Protobuf {
         message.serialize_with_options(&mut serializer, &options).map_err(Error::new)?;
         let json = Json::parse(&String::from_utf8_lossy(&serializer.into_inner().0))?;
         Ok(sort_maps(&json, &Kind::Message(of)).to_string())
-    }
-
-    /// Reads the indexes that lead to the record's message. An empty list stands for the first message.
-    pub fn message(&self, payload: &mut &[u8]) -> Result<MessageDescriptor> {
-        let mut number = || match decode_varint(payload) {
-            Ok(zigzag) if zigzag % 2 == 0 => usize::try_from(zigzag / 2).map_err(Error::new),
-            _ => refuse!("the record does not start with message indexes"),
-        };
-        let missing = || Error::new("the record's message indexes name no message of the schema");
-        let count = number()?;
-        let mut message =
-            self.file.messages().nth(if count == 0 { 0 } else { number()? }).ok_or_else(missing)?;
-        for _ in 1..count {
-            // Serialisers count the messages that the text declares, which `map<…>` does not.
-            let declared = |nested: &MessageDescriptor| !self.is_implied(nested);
-            let nested = message.child_messages().filter(declared).nth(number()?).ok_or_else(missing)?;
-            message = nested;
-        }
-        Ok(message)
-    }
-
-    fn is_implied(&self, message: &MessageDescriptor) -> bool {
-        let mut indexes = message.path().iter().skip(1).step_by(2).map(|index| *index as usize);
-        let outermost = indexes.next().and_then(|index| self.written.message_type.get(index));
-        let written =
-            outermost.and_then(|outer| indexes.try_fold(outer, |outer, index| outer.nested_type.get(index)));
-        written.and_then(|written| written.options.as_ref()).is_some_and(|options| options.map_entry())
     }
 }
 

@@ -4,7 +4,9 @@ mod builtin;
 mod compatibility;
 mod decode;
 mod descriptor;
+mod indexes;
 mod link;
+mod meta;
 mod options;
 mod print;
 
@@ -12,6 +14,7 @@ use std::collections::BTreeSet;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 pub(crate) use compatibility::ProtobufRules;
+pub use meta::field_parameter;
 use print::Style;
 use prost_reflect::FileDescriptor;
 use prost_reflect::prost::Message;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use milena_schema::Schema;
+use milena_schema::avro::{put_block, put_bytes, put_long};
 use milena_sql_core::{Rounding, SqlType, Value};
 use serde_json::{Value as Json, json};
 
@@ -171,16 +172,16 @@ impl Avro {
         }
         match (kind(schema), value, ty) {
             ("array", Value::Array(values), SqlType::Array(element)) => {
-                blocks(values.iter(), out, |value, out| self.put(&schema["items"], value, element, out))
+                put_block(values.iter(), out, |value, out| self.put(&schema["items"], value, element, out))
             }
             ("array", Value::Map(entries), SqlType::Map(key, value)) => {
                 let entry = SqlType::structure([("key", (**key).clone()), ("value", (**value).clone())]);
-                blocks(entries.iter(), out, |(key, value), out| {
+                put_block(entries.iter(), out, |(key, value), out| {
                     self.put(&schema["items"], &Value::structure([key.clone(), value.clone()]), &entry, out)
                 })
             }
             ("map", Value::Map(entries), SqlType::Map(_, values)) => {
-                blocks(entries.iter(), out, |(key, value), out| {
+                put_block(entries.iter(), out, |(key, value), out| {
                     put_bytes(key.to_string().as_bytes(), out);
                     self.put(&schema["values"], value, values, out)
                 })
@@ -229,33 +230,4 @@ fn put_simple(schema: &Json, value: &Value, out: &mut Vec<u8>) -> Option<()> {
         _ => return None,
     }
     Some(())
-}
-
-fn blocks<T>(
-    items: impl ExactSizeIterator<Item = T>,
-    out: &mut Vec<u8>,
-    put: impl Fn(T, &mut Vec<u8>) -> Parsed<()>,
-) -> Parsed<()> {
-    if items.len() > 0 {
-        put_long(items.len() as i64, out);
-    }
-    for item in items {
-        put(item, out)?;
-    }
-    out.push(0);
-    Ok(())
-}
-
-fn put_long(number: i64, out: &mut Vec<u8>) {
-    let mut zigzag = ((number << 1) ^ (number >> 63)) as u64;
-    while zigzag >= 0x80 {
-        out.push(zigzag as u8 | 0x80);
-        zigzag >>= 7;
-    }
-    out.push(zigzag as u8);
-}
-
-fn put_bytes(bytes: &[u8], out: &mut Vec<u8>) {
-    put_long(bytes.len() as i64, out);
-    out.extend_from_slice(bytes);
 }

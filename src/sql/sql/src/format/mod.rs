@@ -202,15 +202,10 @@ fn camel_case(name: &str) -> String {
 
 /// The Protobuf message with the full name `name`, or the first one, and the indexes that select it in a record.
 fn message(schema: &Schema, name: Option<&str>) -> Result<(prost_reflect::MessageDescriptor, Vec<u8>)> {
-    for index in 0..64 {
-        let indexes = if index == 0 { vec![0] } else { vec![2, index * 2] };
-        match schema.message(&mut &indexes[..]) {
-            Ok(found) if name.is_none_or(|name| name == found.full_name()) => return Ok((found, indexes)),
-            Ok(_) => {}
-            Err(_) => break,
-        }
+    match schema.find_message(name) {
+        Some(found) => Ok(found),
+        None => refuse!("The schema has no message {}.", name.unwrap_or_default()),
     }
-    refuse!("The schema has no message {}.", name.unwrap_or_default())
 }
 
 /// The SQL type of the records of `schema`. `name` selects a Protobuf message.

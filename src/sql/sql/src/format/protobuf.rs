@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::fmt::Write;
 
+use milena_schema::protobuf::field_parameter;
+use milena_schema::varint::put_signed;
 use milena_sql_core::{Field, SqlType, Value};
 use prost_reflect::prost::encoding::{WireType, encode_key, encode_varint};
 use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
@@ -143,13 +145,7 @@ fn element_type(field: &FieldDescriptor, inference: &mut Inference, depth: usize
 }
 
 fn parameter(field: &FieldDescriptor, name: &str) -> Option<u64> {
-    let options = field.options();
-    let (_, meta) = options.extensions().find(|(it, _)| it.full_name() == "confluent.field_meta")?;
-    let parameters = meta.as_message()?.get_field_by_name("params")?;
-    let mut entries = parameters.as_list()?.iter().filter_map(|entry| entry.as_message());
-    let entry =
-        entries.find(|entry| entry.get_field_by_name("key").is_some_and(|key| key.as_str() == Some(name)))?;
-    entry.get_field_by_name("value")?.as_str()?.parse().ok()
+    field_parameter(field, name)?.parse().ok()
 }
 
 /// Writes the fields of `message` that have a value. The bytes of equal values are equal.
@@ -201,9 +197,7 @@ fn put(field: &FieldDescriptor, value: &Value, ty: &SqlType, out: &mut Vec<u8>) 
         (Kind::Float, _) => payload.extend((value.as_f64()? as f32).to_le_bytes()),
         (Kind::Fixed32 | Kind::Sfixed32, _) => payload.extend((value.as_i64()? as u32).to_le_bytes()),
         (Kind::Fixed64 | Kind::Sfixed64, _) => payload.extend(value.as_i64()?.to_le_bytes()),
-        (Kind::Sint32 | Kind::Sint64, _) => {
-            encode_varint(value.as_i64().map(|number| (number << 1) ^ (number >> 63))? as u64, &mut payload);
-        }
+        (Kind::Sint32 | Kind::Sint64, _) => put_signed(value.as_i64()?, &mut payload),
         (Kind::Int32 | Kind::Int64 | Kind::Uint32 | Kind::Uint64, _) => {
             encode_varint(value.as_i64()? as u64, &mut payload);
         }

@@ -2,79 +2,55 @@
 
 use bytes::Bytes;
 use milena_connect_api::{Error, Result, Type, Value};
-use prost_reflect::prost::encoding::decode_varint;
+use milena_schema::avro::{Input, Malformed};
 
 use super::types::{Id, Kind, Node, Types};
 use crate::MAX_DEPTH;
 use crate::model::{Budget, in_field, integer_as, refuse};
 
-pub fn decode(types: &Types, id: Id, rest: &[u8]) -> Result<Value> {
-    Input { types, rest, budget: Budget::default() }.value(id, 0)
+/// The value of the type `id` that `bytes` start with.
+pub fn decode(types: &Types, id: Id, bytes: &[u8]) -> Result<Value> {
+    Decoder { types, input: Input(bytes), budget: Budget::default() }.value(id, 0)
 }
 
-struct Input<'a> {
+struct Decoder<'a> {
     types: &'a Types,
-    rest: &'a [u8],
+    input: Input<'a>,
     budget: Budget,
 }
 
-fn damaged() -> Error {
-    Error::Data("the bytes do not fit their Avro schema".into())
+#[cold]
+fn damaged(malformed: Malformed) -> Error {
+    match malformed {
+        Malformed::Text(_) => Error::Data("a string is not in UTF-8".into()),
+        _ => Error::Data("the bytes do not fit their Avro schema".into()),
+    }
 }
 
-impl<'a> Input<'a> {
-    fn long(&mut self) -> Result<i64> {
-        let zigzag = decode_varint(&mut self.rest).map_err(|_| damaged())?;
-        Ok((zigzag >> 1) as i64 ^ -((zigzag & 1) as i64))
-    }
-
-    fn size(&mut self) -> Result<usize> {
-        self.long()?.try_into().map_err(|_| damaged())
-    }
-
-    fn take(&mut self, count: usize) -> Result<&'a [u8]> {
-        self.rest.split_off(..count).ok_or_else(damaged)
-    }
-
-    fn array<const N: usize>(&mut self) -> Result<[u8; N]> {
-        self.take(N)?.try_into().map_err(|_| damaged())
-    }
-
-    fn bytes(&mut self) -> Result<&'a [u8]> {
-        let count = self.size()?;
-        self.take(count)
-    }
-
+impl Decoder<'_> {
     fn string(&mut self) -> Result<Value> {
-        let text =
-            str::from_utf8(self.bytes()?).map_err(|_| Error::Data("a string is not in UTF-8".into()))?;
+        let text = self.input.string().map_err(damaged)?;
         Ok(Value::String(text.to_owned()))
     }
 
     fn blocks<T>(&mut self, mut item: impl FnMut(&mut Self) -> Result<T>) -> Result<Vec<T>> {
         let mut items = Vec::new();
-        loop {
-            let count = self.long()?;
-            match count {
-                0 => return Ok(items),
-                // the size of the block follows
-                ..0 => _ = self.long()?,
-                _ => {}
-            }
-            for _ in 0..count.unsigned_abs() {
+        while let count @ 1.. = self.input.block().map_err(damaged)? {
+            for _ in 0..count {
                 items.push(item(self)?);
             }
         }
+        Ok(items)
     }
 
     fn primitive(&mut self, kind: &Type) -> Result<Value> {
         Ok(match kind {
             Type::String => self.string()?,
-            Type::Bytes => Value::Bytes(Bytes::copy_from_slice(self.bytes()?)),
-            Type::Boolean => Value::Boolean(self.array()? == [1]),
-            Type::Float32 => Value::Float32(f32::from_le_bytes(self.array()?)),
-            Type::Float64 => Value::Float64(f64::from_le_bytes(self.array()?)),
-            _ => integer_as(kind, self.long()?)?,
+            Type::Bytes => Value::Bytes(Bytes::copy_from_slice(self.input.bytes().map_err(damaged)?)),
+            Type::Boolean => Value::Boolean(self.input.array().map_err(damaged)? == [1]),
+            Type::Float32 => Value::Float32(f32::from_le_bytes(self.input.array().map_err(damaged)?)),
+            Type::Float64 => Value::Float64(f64::from_le_bytes(self.input.array().map_err(damaged)?)),
+            _ => integer_as(kind, self.input.long().map_err(damaged)?)?,
         })
     }
 
@@ -88,22 +64,24 @@ impl<'a> Input<'a> {
         Ok(match &node.kind {
             Kind::Null => Value::Null,
             Kind::Primitive(kind) => self.primitive(kind)?,
-            Kind::Fixed(size) => Value::Bytes(Bytes::copy_from_slice(self.take(*size)?)),
+            Kind::Fixed(size) => {
+                Value::Bytes(Bytes::copy_from_slice(self.input.take(*size).map_err(damaged)?))
+            }
             Kind::Enum(symbols) => {
-                let symbol = symbols.get(self.size()?).ok_or_else(damaged)?;
+                let symbol = self.input.choice(symbols).map_err(damaged)?;
                 self.budget.spend(symbol.len())?;
                 Value::String(symbol.clone())
             }
             Kind::Map(of) => {
-                Value::Map(self.blocks(|input| Ok((input.string()?, input.value(*of, depth)?)))?)
+                Value::Map(self.blocks(|decoder| Ok((decoder.string()?, decoder.value(*of, depth)?)))?)
             }
             Kind::Array(of) => match &self.types.nodes[*of] {
                 Node { is_entry: true, kind: Kind::Record(members), .. } => {
-                    Value::Map(self.blocks(|input| {
-                        Ok((input.value(members[0].of, depth)?, input.value(members[1].of, depth)?))
+                    Value::Map(self.blocks(|decoder| {
+                        Ok((decoder.value(members[0].of, depth)?, decoder.value(members[1].of, depth)?))
                     })?)
                 }
-                _ => Value::Array(self.blocks(|input| input.value(*of, depth))?),
+                _ => Value::Array(self.blocks(|decoder| decoder.value(*of, depth))?),
             },
             Kind::Union(branches) => self.union(branches, depth)?,
             Kind::Record(members) => {
@@ -120,7 +98,7 @@ impl<'a> Input<'a> {
     }
 
     fn union(&mut self, branches: &[Id], depth: usize) -> Result<Value> {
-        let chosen = *branches.get(self.size()?).ok_or_else(damaged)?;
+        let chosen = *self.input.choice(branches).map_err(damaged)?;
         let mut value = self.value(chosen, depth)?;
         if matches!(value, Value::Null) || self.types.only_branch(branches).is_some() {
             return Ok(value);

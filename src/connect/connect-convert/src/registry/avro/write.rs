@@ -1,6 +1,7 @@
 //! Writes a value with an Avro schema. Fields are matched by name, since the schema may be another than its own.
 
 use milena_connect_api::{Config, Data, Error, Result, Schema, Type, Value};
+use milena_schema::avro::{put_block, put_bytes, put_long};
 
 use super::types::{Id, Kind, Member, Node, Types};
 use super::{UNION, identifier, simple_name};
@@ -10,8 +11,8 @@ use crate::json::{Json, read_primitive};
 use crate::model::{
     Logical, entry_schemas, in_field, integer, integer_as, item_schema, or_default, refuse, value_name,
 };
+use crate::registry::Writer;
 use crate::registry::keys::{IGNORE_DEFAULT, SCRUB};
-use crate::registry::{Writer, varint, zigzag};
 
 /// A default can stand for a record whose fields have defaults in turn.
 const DEFAULT_BYTES_MAX: usize = 64 << 20;
@@ -20,28 +21,6 @@ pub struct AvroWriter {
     types: Types,
     fills_defaults: bool,
     scrubs: bool,
-}
-
-fn long(number: i64, out: &mut Vec<u8>) {
-    varint(zigzag(number), out);
-}
-
-fn bytes(bytes: &[u8], out: &mut Vec<u8>) {
-    long(bytes.len() as i64, out);
-    out.extend_from_slice(bytes);
-}
-
-fn block<T>(
-    items: &[T],
-    out: &mut Vec<u8>,
-    mut write: impl FnMut(&T, &mut Vec<u8>) -> Result<()>,
-) -> Result<()> {
-    if !items.is_empty() {
-        long(items.len() as i64, out);
-        items.iter().try_for_each(|item| write(item, out))?;
-    }
-    out.push(0);
-    Ok(())
 }
 
 fn unfit(node: &Node, value: &Value) -> Error {
@@ -77,13 +56,13 @@ impl AvroWriter {
                 self.record(members, schema, value, out)
             }
             (Kind::Array(of), Value::Array(items)) => {
-                block(items, out, |item, out| self.value(*of, item_schema(schema), item, out))
+                put_block(items.iter(), out, |item, out| self.value(*of, item_schema(schema), item, out))
             }
             (Kind::Array(of) | Kind::Map(of), Value::Map(entries)) => {
                 let ((keys, values), entry) = (entry_schemas(schema), &self.types.nodes[*of]);
-                block(entries, out, |(key, value), out| match (&node.kind, &entry.kind, key) {
+                put_block(entries.iter(), out, |(key, value), out| match (&node.kind, &entry.kind, key) {
                     (Kind::Map(_), _, Value::String(key)) => {
-                        bytes(key.as_bytes(), out);
+                        put_bytes(key.as_bytes(), out);
                         self.value(*of, values, value, out)
                     }
                     (Kind::Array(_), Kind::Record(members), _) if entry.is_entry => {
@@ -128,7 +107,7 @@ impl AvroWriter {
         else {
             refuse!("no branch of the Avro union fits a value that is {}", value_name(value));
         };
-        long(index as i64, out);
+        put_long(index as i64, out);
         self.value(branches[index], schema, value, out)
     }
 
@@ -219,8 +198,10 @@ fn fit(node: &Node, value: &Value) -> Option<u8> {
 fn single(node: &Node, value: &Value, out: &mut Vec<u8>) -> Result<()> {
     match (&node.kind, value, integer(value)) {
         (Kind::Null, Value::Null, _) => {}
-        (Kind::Primitive(Type::String | Type::Bytes), Value::String(text), _) => bytes(text.as_bytes(), out),
-        (Kind::Primitive(Type::Bytes), Value::Bytes(own), _) => bytes(own, out),
+        (Kind::Primitive(Type::String | Type::Bytes), Value::String(text), _) => {
+            put_bytes(text.as_bytes(), out)
+        }
+        (Kind::Primitive(Type::Bytes), Value::Bytes(own), _) => put_bytes(own, out),
         (Kind::Primitive(Type::Boolean), Value::Boolean(flag), _) => out.push((*flag).into()),
         (Kind::Primitive(Type::Float32), Value::Float32(number), _) => out.extend(number.to_le_bytes()),
         (Kind::Primitive(Type::Float64), Value::Float64(number), _) => out.extend(number.to_le_bytes()),
@@ -229,10 +210,12 @@ fn single(node: &Node, value: &Value, out: &mut Vec<u8>) -> Result<()> {
         }
         (Kind::Primitive(Type::Float32), _, Some(number)) => out.extend((number as f32).to_le_bytes()),
         (Kind::Primitive(Type::Float64), _, Some(number)) => out.extend((number as f64).to_le_bytes()),
-        (Kind::Primitive(kind), _, Some(number)) => integer_as(kind, number).map(|_| long(number, out))?,
+        (Kind::Primitive(kind), _, Some(number)) => {
+            integer_as(kind, number).map(|_| put_long(number, out))?
+        }
         (Kind::Enum(symbols), Value::String(text), _) => {
             match symbols.iter().position(|symbol| symbol == text) {
-                Some(index) => long(index as i64, out),
+                Some(index) => put_long(index as i64, out),
                 None => refuse!("the value is not a symbol of the enum {}", node.name),
             }
         }
@@ -259,9 +242,11 @@ pub fn write_default(types: &Types, id: Id, json: &Json, depth: usize, out: &mut
             out.push(0);
             nested(branches[0], json, out)
         }
-        (Kind::Array(of), Json::Array(items)) => block(items, out, |item, out| nested(*of, item, out)),
-        (Kind::Map(of), Json::Object(members)) => block(members, out, |(key, value), out| {
-            bytes(key.as_bytes(), out);
+        (Kind::Array(of), Json::Array(items)) => {
+            put_block(items.iter(), out, |item, out| nested(*of, item, out))
+        }
+        (Kind::Map(of), Json::Object(members)) => put_block(members.iter(), out, |(key, value), out| {
+            put_bytes(key.as_bytes(), out);
             nested(*of, value, out)
         }),
         // only fields that take bytes may be missing, which limits the time too

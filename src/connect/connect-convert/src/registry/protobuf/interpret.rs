@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use milena_connect_api::{Config, Field, Result, Schema, Type};
+use milena_schema::protobuf::field_parameter;
 use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor, OneofDescriptor};
 
 use super::recursion::Outline;
@@ -130,7 +131,7 @@ impl Interpreter<'_> {
             }
             Kind::Message(of) => self.nested(field, of, outline)?,
             _ => {
-                let schema = Schema::new(match (&kind, meta(field, "connect.type").as_deref()) {
+                let schema = Schema::new(match (&kind, field_parameter(field, "connect.type").as_deref()) {
                     (Kind::Int32, Some("int8")) => Type::Int8,
                     (Kind::Int32, Some("int16")) => Type::Int16,
                     _ => scalar(&kind).unwrap_or(Type::Bytes),
@@ -156,9 +157,10 @@ impl Interpreter<'_> {
         let entry: Vec<_> = of.fields().take(3).collect();
         Ok(match (of.full_name(), &entry[..], of.full_name().strip_suffix("Entry")) {
             (DECIMAL, ..) => {
-                let schema =
-                    Schema::decimal(meta(field, "scale").and_then(|scale| scale.parse().ok()).unwrap_or(0));
-                meta(field, "precision")
+                let schema = Schema::decimal(
+                    field_parameter(field, "scale").and_then(|scale| scale.parse().ok()).unwrap_or(0),
+                );
+                field_parameter(field, "precision")
                     .into_iter()
                     .fold(schema, |schema, digits| schema.with_parameter(PRECISION, digits))
             }
@@ -207,22 +209,4 @@ fn scalar(kind: &Kind) -> Option<Type> {
         Kind::Message(_) | Kind::Enum(_) => return None,
         _ => Type::Int64,
     })
-}
-
-/// An entry of the `params` in the option `confluent.field_meta`.
-fn meta(field: &FieldDescriptor, key: &str) -> Option<String> {
-    let options = field.options();
-    let (_, meta) =
-        options.extensions().find(|(extension, _)| extension.full_name() == "confluent.field_meta")?;
-    let text = |entry: &prost_reflect::Value, name| {
-        Some(entry.as_message()?.get_field_by_name(name)?.as_str()?.to_owned())
-    };
-    match &*meta.as_message()?.get_field_by_name("params")? {
-        prost_reflect::Value::Map(entries) => {
-            Some(entries.get(&prost_reflect::MapKey::String(key.into()))?.as_str()?.into())
-        }
-        entries => {
-            text(entries.as_list()?.iter().find(|entry| text(entry, "key").as_deref() == Some(key))?, "value")
-        }
-    }
 }

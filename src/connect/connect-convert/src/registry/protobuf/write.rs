@@ -1,19 +1,17 @@
 //! Writes a value as a Protobuf message. Fields are matched by name, and written in the order of their numbers.
 
-use milena_connect_api::{Config, Data, Error, Result, Schema, Value};
+use milena_connect_api::{Config, Data, Result, Schema, Value};
 use milena_formats::date::Calendar;
+use milena_schema::varint::put_signed;
+use prost_reflect::prost::encoding::WireType::{self, LengthDelimited, SixtyFourBit, ThirtyTwoBit, Varint};
+use prost_reflect::prost::encoding::{encode_key, encode_varint};
 use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
 
 use super::{DATE, DECIMAL, TIME, TIMESTAMP, identifier, is_wrapper, union_name};
 use crate::java::Decimal;
 use crate::model::{Logical, entry_schemas, in_field, integer, item_schema, or_default, refuse, value_name};
+use crate::registry::Writer;
 use crate::registry::keys::{IGNORE_DEFAULT, SCRUB};
-use crate::registry::{Writer, varint, zigzag};
-
-const VARINT: u64 = 0;
-const FIXED64: u64 = 1;
-const DELIMITED: u64 = 2;
-const FIXED32: u64 = 5;
 
 pub struct ProtobufWriter {
     message: MessageDescriptor,
@@ -39,12 +37,9 @@ impl ProtobufWriter {
         name: Option<&str>,
         config: &Config,
     ) -> Result<ProtobufWriter> {
-        let first = schema.message(&mut &[0][..]).map_err(|error| Error::Data(error.to_string()))?;
-        let found =
-            first.parent_file().messages().enumerate().find(|(_, message)| Some(message.full_name()) == name);
-        let (index, message) = found.unwrap_or((0, first));
-        let mut prefix = if index == 0 { Vec::new() } else { vec![2] };
-        varint(zigzag(index as i64), &mut prefix);
+        let Some((message, prefix)) = schema.find_message(name).or_else(|| schema.find_message(None)) else {
+            refuse!("the record's message indexes name no message of the schema");
+        };
         Ok(ProtobufWriter {
             message,
             prefix,
@@ -116,10 +111,10 @@ impl ProtobufWriter {
         if field.is_group() {
             refuse!("groups are not supported");
         }
-        let tagged = |wire_type: u64, body: &[u8], out: &mut Vec<u8>| {
-            varint(u64::from(field.number()) << 3 | wire_type, out);
-            if wire_type == DELIMITED {
-                varint(body.len() as u64, out);
+        let tagged = |wire_type: WireType, body: &[u8], out: &mut Vec<u8>| {
+            encode_key(field.number(), wire_type, out);
+            if wire_type == LengthDelimited {
+                encode_varint(body.len() as u64, out);
             }
             out.extend_from_slice(body);
         };
@@ -129,7 +124,7 @@ impl ProtobufWriter {
             (Value::Array(items), _) if field.is_packed() => {
                 items.iter().try_for_each(|item| self.single(&kind, None, item, &mut body).map(drop))?;
                 if !items.is_empty() {
-                    tagged(DELIMITED, &body, out);
+                    tagged(LengthDelimited, &body, out);
                 }
             }
             (Value::Array(items), _) if is_repeated => {
@@ -145,13 +140,16 @@ impl ProtobufWriter {
                     for (field, (schema, value)) in entry.fields().zip([(keys, key), (values, value)]) {
                         self.field(&field, schema, value, &mut body)?;
                     }
-                    tagged(DELIMITED, &body, out);
+                    tagged(LengthDelimited, &body, out);
                 }
             }
             _ => {
                 let wire_type = self.single(&kind, schema, value, &mut body)?;
-                let is_zero =
-                    if wire_type == DELIMITED { body.is_empty() } else { body.iter().all(|byte| *byte == 0) };
+                let is_zero = if wire_type == LengthDelimited {
+                    body.is_empty()
+                } else {
+                    body.iter().all(|byte| *byte == 0)
+                };
                 if !is_zero || is_repeated || field.supports_presence() {
                     tagged(wire_type, &body, out);
                 }
@@ -161,7 +159,13 @@ impl ProtobufWriter {
     }
 
     /// Writes one value without its tag and length, and returns its wire type.
-    fn single(&self, kind: &Kind, schema: Option<&Schema>, value: &Value, out: &mut Vec<u8>) -> Result<u64> {
+    fn single(
+        &self,
+        kind: &Kind,
+        schema: Option<&Schema>,
+        value: &Value,
+        out: &mut Vec<u8>,
+    ) -> Result<WireType> {
         let mut put = |wire_type, bytes: &[u8]| {
             out.extend_from_slice(bytes);
             Ok(wire_type)
@@ -170,21 +174,25 @@ impl ProtobufWriter {
             (|number| i32::try_from(number).is_ok(), |number| u32::try_from(number).is_ok());
         let number = match (kind, value, integer(value)) {
             (_, Value::Null, _) => refuse!("Protobuf has no null in arrays"),
-            (Kind::Message(of), ..) => return self.message(of, schema, value, out).map(|()| DELIMITED),
-            (Kind::String | Kind::Bytes, Value::String(text), _) => return put(DELIMITED, text.as_bytes()),
-            (Kind::Bytes, Value::Bytes(bytes), _) => return put(DELIMITED, bytes),
-            (Kind::Float, Value::Float32(number), _) => return put(FIXED32, &number.to_le_bytes()),
-            (Kind::Double, Value::Float32(number), _) => {
-                return put(FIXED64, &f64::from(*number).to_le_bytes());
+            (Kind::Message(of), ..) => return self.message(of, schema, value, out).map(|()| LengthDelimited),
+            (Kind::String | Kind::Bytes, Value::String(text), _) => {
+                return put(LengthDelimited, text.as_bytes());
             }
-            (Kind::Double, Value::Float64(number), _) => return put(FIXED64, &number.to_le_bytes()),
-            (Kind::Double, _, Some(number)) => return put(FIXED64, &(number as f64).to_le_bytes()),
-            (Kind::Fixed64 | Kind::Sfixed64, _, Some(number)) => return put(FIXED64, &number.to_le_bytes()),
+            (Kind::Bytes, Value::Bytes(bytes), _) => return put(LengthDelimited, bytes),
+            (Kind::Float, Value::Float32(number), _) => return put(ThirtyTwoBit, &number.to_le_bytes()),
+            (Kind::Double, Value::Float32(number), _) => {
+                return put(SixtyFourBit, &f64::from(*number).to_le_bytes());
+            }
+            (Kind::Double, Value::Float64(number), _) => return put(SixtyFourBit, &number.to_le_bytes()),
+            (Kind::Double, _, Some(number)) => return put(SixtyFourBit, &(number as f64).to_le_bytes()),
+            (Kind::Fixed64 | Kind::Sfixed64, _, Some(number)) => {
+                return put(SixtyFourBit, &number.to_le_bytes());
+            }
             (Kind::Fixed32, _, Some(number)) if unsigned(number) => {
-                return put(FIXED32, &number.to_le_bytes()[..4]);
+                return put(ThirtyTwoBit, &number.to_le_bytes()[..4]);
             }
             (Kind::Sfixed32, _, Some(number)) if signed(number) => {
-                return put(FIXED32, &number.to_le_bytes()[..4]);
+                return put(ThirtyTwoBit, &number.to_le_bytes()[..4]);
             }
             (Kind::Bool, Value::Boolean(flag), _) => u64::from(*flag),
             (Kind::Enum(of), Value::String(symbol), _) => match of.get_value_by_name(symbol) {
@@ -194,12 +202,14 @@ impl ProtobufWriter {
             (Kind::Int64 | Kind::Uint64, _, Some(number)) => number as u64,
             (Kind::Int32 | Kind::Enum(_), _, Some(number)) if signed(number) => number as u64,
             (Kind::Uint32, _, Some(number)) if unsigned(number) => number as u64,
-            (Kind::Sint32, _, Some(number)) if signed(number) => zigzag(number),
-            (Kind::Sint64, _, Some(number)) => zigzag(number),
+            (Kind::Sint32 | Kind::Sint64, _, Some(number)) if *kind == Kind::Sint64 || signed(number) => {
+                put_signed(number, out);
+                return Ok(Varint);
+            }
             _ => refuse!("the Protobuf type {kind:?} cannot hold this {}", value_name(value)),
         };
-        varint(number, out);
-        Ok(VARINT)
+        encode_varint(number, out);
+        Ok(Varint)
     }
 }
 

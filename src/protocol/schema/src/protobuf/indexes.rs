@@ -1,0 +1,54 @@
+//! Message indexes: they follow the schema id of a record, and say which message of the schema it is.
+
+use prost_reflect::MessageDescriptor;
+use prost_reflect::prost::encoding::decode_varint;
+
+use super::Protobuf;
+use crate::error::{Error, Result, refuse};
+use crate::varint::put_signed;
+
+impl Protobuf {
+    /// The top-level message with the full name `name`, or the first one, and the indexes that select it.
+    pub fn find_message(&self, name: Option<&str>) -> Option<(MessageDescriptor, Vec<u8>)> {
+        let mut messages = self.file.messages().enumerate();
+        let (index, message) =
+            messages.find(|(_, message)| name.is_none_or(|name| name == message.full_name()))?;
+
+        // The length of the list comes first. The first message has the empty list.
+        let mut indexes = Vec::new();
+        if index == 0 {
+            put_signed(0, &mut indexes);
+        } else {
+            put_signed(1, &mut indexes);
+            put_signed(index as i64, &mut indexes);
+        }
+        Some((message, indexes))
+    }
+
+    /// Reads the indexes that lead to the record's message. An empty list stands for the first message.
+    pub fn message(&self, payload: &mut &[u8]) -> Result<MessageDescriptor> {
+        let mut number = || match decode_varint(payload) {
+            Ok(zigzag) if zigzag % 2 == 0 => usize::try_from(zigzag / 2).map_err(Error::new),
+            _ => refuse!("the record does not start with message indexes"),
+        };
+        let missing = || Error::new("the record's message indexes name no message of the schema");
+        let count = number()?;
+        let mut message =
+            self.file.messages().nth(if count == 0 { 0 } else { number()? }).ok_or_else(missing)?;
+        for _ in 1..count {
+            // Serialisers count the messages that the text declares, which `map<…>` does not.
+            let declared = |nested: &MessageDescriptor| !self.is_implied(nested);
+            let nested = message.child_messages().filter(declared).nth(number()?).ok_or_else(missing)?;
+            message = nested;
+        }
+        Ok(message)
+    }
+
+    fn is_implied(&self, message: &MessageDescriptor) -> bool {
+        let mut indexes = message.path().iter().skip(1).step_by(2).map(|index| *index as usize);
+        let outermost = indexes.next().and_then(|index| self.written.message_type.get(index));
+        let written =
+            outermost.and_then(|outer| indexes.try_fold(outer, |outer, index| outer.nested_type.get(index)));
+        written.and_then(|written| written.options.as_ref()).is_some_and(|options| options.map_entry())
+    }
+}
