@@ -10,6 +10,7 @@ use milena_connect_api::{Config, Data, Field, Key, KeyType, Result, Schema, Type
 use crate::cache::{CACHE_BYTES_MAX, SchemaCache, weight};
 use crate::json::{self, Json, Plan, Reader, Style, write_schemaless};
 use crate::class::Invalid;
+use crate::json::settings::{DECIMAL_FORMAT, REPLACE_NULL, style, utf8};
 use crate::model::{refuse, structure, type_name};
 
 pub const KEYS: &[Key] = &[
@@ -24,12 +25,6 @@ pub const KEYS: &[Key] = &[
     DECIMAL_FORMAT,
     REPLACE_NULL,
 ];
-pub const DECIMAL_FORMAT: Key = Key::optional("decimal.format", KeyType::String, "How decimals are written.")
-    .or("BASE64")
-    .one_of(&["BASE64", "NUMERIC"]);
-pub const REPLACE_NULL: Key =
-    Key::optional("replace.null.with.default", KeyType::Boolean, "Whether a field's default replaces null.")
-        .or("true");
 
 const BEFORE_SCHEMA: &str = r#"{"schema":"#;
 const BEFORE_PAYLOAD: &str = r#","payload":"#;
@@ -45,23 +40,6 @@ pub struct JsonConverter {
     schema_bytes: usize,
     /// The size of the last payload.
     expected_bytes: usize,
-}
-
-pub fn style(config: &Config) -> Style {
-    Style {
-        numeric_decimals: config
-            .get(DECIMAL_FORMAT.name)
-            .is_some_and(|name| name.eq_ignore_ascii_case("numeric")),
-        null_as_default: config.flag(REPLACE_NULL.name),
-        is_confluent: false,
-    }
-}
-
-pub fn utf8(bytes: &[u8]) -> Result<&str> {
-    match str::from_utf8(bytes) {
-        Ok(text) => Ok(text.trim_start_matches('\u{feff}')),
-        Err(error) => refuse!("invalid JSON: byte {} is not UTF-8", error.valid_up_to() + 1),
-    }
 }
 
 impl JsonConverter {

@@ -9,7 +9,6 @@ pub use binary::{CLASS as BINARY_CLASS, DELEGATE};
 use bytes::Bytes;
 pub use header::decode as guess_type;
 use json::JsonConverter;
-pub use json::{DECIMAL_FORMAT, REPLACE_NULL, style as json_style, utf8};
 use milena_connect_api::{Config, Data, Error, Key, Problem, Result, Type};
 use milena_runtime::Runtime;
 use simple::SimpleConverter;

@@ -2,6 +2,7 @@
 
 mod parse;
 mod read;
+pub mod settings;
 mod tokens;
 mod write;
 

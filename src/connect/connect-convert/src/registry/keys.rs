@@ -4,7 +4,7 @@ use milena_connect_api::Key;
 use milena_connect_api::KeyType::{Boolean, Class, Int, List, Password, String};
 use milena_schema::Format;
 
-use crate::converter::DECIMAL_FORMAT;
+use crate::json::settings::DECIMAL_FORMAT;
 
 pub const URL: &str = "schema.registry.url";
 pub const KEY_STRATEGY: &str = "key.subject.name.strategy";

@@ -13,7 +13,7 @@ use super::shape::{
 use super::{Build, Built, Definition, Side, on_data, on_record};
 use crate::cache::SchemaCache;
 use crate::class::Invalid;
-use crate::converter::REPLACE_NULL;
+use crate::json::settings::REPLACE_NULL;
 use crate::model::{Budget, or_default, refuse, required, structure, value_name};
 
 const FIELD: Key = Key::required("field", KeyType::String, "The name of the field.");

@@ -14,8 +14,9 @@ use super::shape::{
 use super::{Build, Built, Definition, Side, on_record};
 use crate::cache::SchemaCache;
 use crate::class::Invalid;
-use crate::converter::{REPLACE_NULL, guess_type};
+use crate::converter::guess_type;
 use crate::java::DatePattern;
+use crate::json::settings::REPLACE_NULL;
 use crate::model::{Logical, or_default, refuse};
 
 const HEADERS: Key = Key::required("headers", KeyType::List, "The names of the headers.");

@@ -10,8 +10,8 @@ use super::shape::{FIELDS, Shape, entry, non_empty_list, text, with_fields};
 use super::{Build, Built, Definition, Side, on_data};
 use crate::cache::SchemaCache;
 use crate::class::Invalid;
-use crate::converter::REPLACE_NULL;
 use crate::java::{DatePattern, Decimal, iso_text, to_java_string};
+use crate::json::settings::REPLACE_NULL;
 use crate::model::{
     DAY_MS, Logical, in_field, integer, integer_as, primitive_type, refuse, type_name, value_name,
 };

@@ -10,7 +10,7 @@ use milena_connect_api::{Config, Data, Error, Result, Schema, Type};
 use super::keys::IGNORE_DEFAULT;
 use super::{Reader, Writer, symbols};
 use crate::cache::weight;
-use crate::converter::{json_style, utf8};
+use crate::json::settings::{style as json_style, utf8};
 use crate::json::{self, Json, ONE_OF, Plan, Style, write_schemaless};
 use crate::model::{Logical, type_name};
 

@@ -9,7 +9,7 @@ use milena_connect_api::{Config, Data, Field, Header, Key, Record, Result, Schem
 use super::{at, envelope, field};
 use crate::cache::SchemaCache;
 use crate::class::Invalid;
-use crate::converter::REPLACE_NULL;
+use crate::json::settings::REPLACE_NULL;
 use crate::model::{optional, refuse, required};
 use crate::transform::shape::{Projection, Shape, fill_defaults, position, text, with_fields};
 use crate::transform::{Build, Built, Definition, on_record};
