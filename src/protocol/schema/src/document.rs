@@ -50,6 +50,10 @@ impl Object {
         entries.into_iter().map(|(key, (_, value))| (key.as_str(), value))
     }
 
+    pub fn to_tree(&self) -> json::Json<'_> {
+        json::Json::Object(self.entries().map(|(key, value)| (key.into(), value.to_tree())).collect())
+    }
+
     pub fn sorted_entries(&self) -> impl ExactSizeIterator<Item = (&str, &Json)> {
         self.0.iter().map(|(key, (_, value))| (key.as_str(), value))
     }
@@ -96,6 +100,18 @@ impl Json {
     /// Also skips `//` and `/* */` comments, as Avro does.
     pub fn parse_with_comments(text: &str) -> Result<Json> {
         parse(text, Syntax::Comments)
+    }
+
+    /// The same value as the tree that other crates know.
+    pub fn to_tree(&self) -> json::Json<'_> {
+        match self {
+            Json::Null => json::Json::Null,
+            Json::Bool(flag) => json::Json::Boolean(*flag),
+            Json::Number(digits) => json::Json::Number(digits.into()),
+            Json::String(text) => json::Json::String(text.into()),
+            Json::Array(items) => json::Json::Array(items.iter().map(Json::to_tree).collect()),
+            Json::Object(object) => object.to_tree(),
+        }
     }
 
     pub fn as_str(&self) -> Option<&str> {

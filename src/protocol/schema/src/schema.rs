@@ -82,8 +82,7 @@ impl Schema {
     }
 
     /// The types of an Avro schema; `None` for other formats.
-    #[cfg(any(test, feature = "avro-serde"))]
-    pub(crate) fn avro(&self) -> Option<Arc<Avro>> {
+    pub fn avro(&self) -> Option<Arc<Avro>> {
         if let Model::Avro(avro) = &self.model { Some(avro.clone()) } else { None }
     }
 

@@ -8,9 +8,9 @@ use bytes::Bytes;
 use milena_connect_api::{Config, Data, Field, Key, KeyType, Result, Schema, Type, Value};
 
 use crate::cache::{CACHE_BYTES_MAX, SchemaCache, weight};
-use crate::json::{self, Json, Plan, Reader, Style, write_schemaless};
 use crate::class::Invalid;
 use crate::json::settings::{DECIMAL_FORMAT, REPLACE_NULL, style, utf8};
+use crate::json::{self, Json, Plan, Reader, Style, write_schemaless};
 use crate::model::{refuse, structure, type_name};
 
 pub const KEYS: &[Key] = &[

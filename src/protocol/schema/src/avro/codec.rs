@@ -10,8 +10,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::input::Input;
+use super::model::{Avro, Kind};
 use super::output::put_bytes;
-use super::{Avro, Kind};
 use crate::Schema;
 use crate::error::{Error, refuse};
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Avro, Field, Kind, Type, TypeId, split_name};
+use super::model::{Avro, Field, Kind, Type, TypeId, split_name};
 use crate::comparison::{Comparison, Rules};
 use crate::error::excerpt;
 

@@ -5,7 +5,7 @@ use std::fmt::{Debug, Display, Write};
 use num_bigint::{BigInt, Sign};
 
 use super::input::Input;
-use super::{Avro, Kind, Type, TypeId};
+use super::model::{Avro, Kind, Type, TypeId};
 use crate::MAX_DECODED_BYTES;
 use crate::document::Quoted;
 use crate::error::{Error, Result, deeper, refuse};
@@ -20,7 +20,7 @@ struct Decoder<'a> {
 }
 
 impl Avro {
-    pub fn decode(&self, payload: &[u8]) -> Result<String> {
+    pub(crate) fn decode(&self, payload: &[u8]) -> Result<String> {
         let mut decoder = Decoder { avro: self, input: Input(payload), out: String::new() };
         match &self.types[self.root] {
             // Confluent's serialisers write top-level bytes without their length.

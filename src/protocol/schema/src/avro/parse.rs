@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use milena_text::float::format_double;
 
-use super::{Avro, Field, Kind, Type, TypeId, split_name};
+use super::model::{Avro, Field, Kind, Type, TypeId, split_name};
 use crate::Dependency;
 use crate::document::{Json, Object};
 use crate::error::{Error, Result, check_name_length, excerpt, refuse};
@@ -25,7 +25,7 @@ struct Parser {
 }
 
 impl Avro {
-    pub fn parse(text: &str, dependencies: &[Dependency]) -> Result<Avro> {
+    pub(crate) fn parse(text: &str, dependencies: &[Dependency]) -> Result<Avro> {
         let mut parser = Parser { importing: true, ..Parser::default() };
         for dependency in dependencies {
             parser.document(&dependency.text).map_err(|error| error.in_reference(&dependency.name))?;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use milena_text::float::format_double;
 
-use super::{Avro, Field, Kind, Type, TypeId, split_name};
+use super::model::{Avro, Field, Kind, Type, TypeId, split_name};
 use crate::document::{Json, Object};
 use crate::error::{Result, deeper};
 
@@ -27,7 +27,7 @@ struct Printer<'a> {
 }
 
 impl Avro {
-    pub fn print(&self, style: Style) -> Result<String> {
+    pub(crate) fn print(&self, style: Style) -> Result<String> {
         let text = Printer { avro: self, style, written: BTreeSet::new() }.any(self.root, "", 0)?.to_string();
         // A definition moves to the first use of its name, which can be deeper than a stored schema may be.
         Json::parse(&text).map(|_| text)

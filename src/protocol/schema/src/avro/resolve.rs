@@ -1,10 +1,9 @@
-//! Converts a record from its writer's Avro schema to a reader's. `apache-avro` ignores aliases when it does so, and
-//! would fail on versions that the registry accepts.
+//! Converts a record from its writer's Avro schema to a reader's.
 
 use super::compatibility::{kinds_match, names_match};
 use super::input::Input;
+use super::model::{Avro, Field, Kind, TypeId};
 use super::output::{put_bytes, put_long};
-use super::{Avro, Field, Kind, TypeId};
 use crate::MAX_DECODED_BYTES;
 use crate::document::Json;
 use crate::error::{Error, Result, deeper, refuse};
@@ -17,7 +16,7 @@ struct Resolver<'a> {
 }
 
 impl Avro {
-    /// The encoding of the same value for `reader`.
+    /// The encoding of the same value for `reader`, whose defaults, aliases and promotions apply.
     pub fn resolve(&self, payload: &[u8], reader: &Avro) -> Result<Vec<u8>> {
         let mut out = Vec::with_capacity(payload.len());
         Resolver { writer: self, input: Input(payload), produced: 0 }.value(

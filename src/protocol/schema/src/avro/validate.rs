@@ -1,7 +1,7 @@
 //! The checks that only new Avro schemas must pass.
 
+use super::model::{Avro, Kind, TypeId};
 use super::parse::check_name;
-use super::{Avro, Kind, TypeId};
 use crate::document::Json;
 use crate::error::{Error, Result, deeper, excerpt, refuse};
 
@@ -9,7 +9,7 @@ use crate::error::{Error, Result, deeper, excerpt, refuse};
 const MAX_STEPS: usize = 2_000_000;
 
 impl Avro {
-    pub fn validate(&self) -> Result<()> {
+    pub(crate) fn validate(&self) -> Result<()> {
         let mut steps = 0;
         for named in self.types.iter().filter(|of| !of.name.is_empty() && !of.imported) {
             named.name.split('.').try_for_each(check_name).map_err(|error| error.within(&named.name))?;

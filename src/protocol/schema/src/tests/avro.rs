@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::Format::Avro;
+use crate::avro::{Input, Malformed, put_long};
 
 /// The generated schemas that only Java refuses. Each refers to a type whose definition is not complete yet.
 const ACCEPTED: &str = include_str!("../../../../../tests/avro/accepted.txt");
@@ -124,11 +125,32 @@ fn records_are_decoded_to_json() {
     );
     let decimal = r#"{"type":"fixed","name":"D","size":2,"logicalType":"decimal","precision":4,"scale":2}"#;
     assert_eq!([decode(decimal, &[0xfb, 0x2e]), decode(decimal, &[0, 5])], ["-12.34", "0.05"]);
+    let small = r#"{"type":"bytes","logicalType":"decimal","precision":20,"scale":8}"#;
+    assert_eq!(
+        [decode(small, &[100]), decode(small, &[99]), decode(small, &[])],
+        ["0.00000100", "9.9E-7", "0E-8"]
+    );
     assert_eq!(decode(r#""bytes""#, b"a\xff"), "\"aÿ\"");
     assert_eq!(decode(r#""string""#, b"\x08ab"), "the record ends too early");
     assert!(decode(r#""int""#, &[2, 2]).contains("remain"));
     assert!(decode(r#"{"type":"array","items":"null"}"#, &[0xfe, 0xff, 0xff, 0x7f]).contains("limit"));
     assert!(decode(&record("R", r#"{"name":"r","type":"R"}"#), &[]).contains("deeper"));
+}
+
+#[test]
+fn longs_have_the_bytes_of_the_specification() {
+    let lowest = [0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1];
+    let cases: [(i64, &[u8]); 6] =
+        [(0, &[0]), (-1, &[1]), (1, &[2]), (-64, &[0x7f]), (64, &[0x80, 1]), (i64::MIN, &lowest)];
+    for (number, bytes) in cases {
+        let mut written = Vec::new();
+        put_long(number, &mut written);
+        assert_eq!(written, bytes);
+        assert_eq!(Input(bytes).long(), Ok(number));
+    }
+
+    assert_eq!(Input(&[0x80]).long(), Err(Malformed::Truncated));
+    assert_eq!(Input(&[0x80; 11]).long(), Err(Malformed::LongNumber));
 }
 
 #[cfg(feature = "avro-serde")]

@@ -71,3 +71,11 @@ fn a_change_of_format_is_incompatible() {
     let [avro, json] = [Format::Avro, Format::Json].map(|format| parse(format, r#"{"type":"string"}"#));
     assert_eq!(backward(&avro, &json), "SCHEMA_TYPE_CHANGED");
 }
+
+#[test]
+fn a_guid_is_framed_and_printed() {
+    let id = crate::SchemaId::Guid(0x0001_0203_0405_0607_0809_0a0b_0c0d_0e0f_u128.to_be_bytes());
+
+    assert_eq!(id.to_string(), "00010203-0405-0607-0809-0a0b0c0d0e0f");
+    assert_eq!(crate::SchemaId::split(&id.frame(b"data")), Some((id, &b"data"[..])));
+}

@@ -125,3 +125,19 @@ fn records_are_decoded_to_json() {
     assert_eq!(schema.decode(&[4, 0, 0, 8, 1]).unwrap(), r#"{"counts":[-1]}"#);
     assert!(schema.decode(&[2, 2]).unwrap_err().to_string().contains("name no message"));
 }
+
+#[test]
+fn the_indexes_of_a_message_lead_back_to_it() {
+    let messages: String = (0..70).map(|index| format!("message M{index} {{}}\n")).collect();
+    let schema = parse(Protobuf, &format!("syntax = \"proto3\";\n{messages}"));
+
+    let cases: [(Option<&str>, &[u8]); 4] =
+        [(None, &[0]), (Some("M0"), &[0]), (Some("M1"), &[2, 2]), (Some("M69"), &[2, 0x8a, 1])];
+    for (name, expected) in cases {
+        let (message, indexes) = schema.find_message(name).unwrap();
+        assert_eq!(indexes, expected);
+        assert_eq!(message.full_name(), name.unwrap_or("M0"));
+        assert_eq!(schema.message(&mut &indexes[..]), Ok(message));
+    }
+    assert_eq!(schema.find_message(Some("M70")), None);
+}

@@ -211,10 +211,12 @@ fn message(schema: &Schema, name: Option<&str>) -> Result<(prost_reflect::Messag
 /// The SQL type of the records of `schema`. `name` selects a Protobuf message.
 pub fn infer(schema: &Schema, name: Option<&str>, keeps_case: bool) -> Result<SqlType> {
     let inference = &mut inference::Inference::new(keeps_case);
-    let ty = match schema.format() {
-        milena_schema::Format::Avro => avro::Avro::new(schema).and_then(|avro| avro.sql_type(inference)),
-        milena_schema::Format::Json => json_schema::sql_type(schema.text(), inference),
-        milena_schema::Format::Protobuf => protobuf::sql_type(&message(schema, name)?.0, inference, 0),
+    let ty = if let Some(avro) = schema.avro() {
+        avro::sql_type(&avro, inference)
+    } else if schema.format() == milena_schema::Format::Json {
+        json_schema::sql_type(schema.text(), inference)
+    } else {
+        protobuf::sql_type(&message(schema, name)?.0, inference, 0)
     };
     ty.map_err(|why| {
         Error::new(format!("The schema gives no columns: {why}. List the columns in the statement."))

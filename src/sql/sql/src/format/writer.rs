@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use milena_schema::avro::Avro;
 use milena_schema::{Schema, SchemaId};
 use milena_sql_core::{SqlType, Value};
 use prost_reflect::MessageDescriptor;
 
-use super::avro::Avro;
 use super::json_read::Parsed;
 use super::json_write::{Times, to_json};
-use super::{Format, Part, message, plain, protobuf};
-use crate::error::{Error, Result};
+use super::{Format, Part, avro, message, plain, protobuf};
+use crate::error::{Result, refuse};
 
 #[derive(Clone, Debug)]
 enum Model {
@@ -39,7 +39,10 @@ impl Writer {
             None => part.schema("")?,
         };
         let model = match (part.encoding.format, &schema) {
-            (Format::Avro, Some(schema)) => Model::Avro(Arc::new(Avro::new(schema).map_err(Error::new)?)),
+            (Format::Avro, Some(schema)) => match schema.avro() {
+                Some(avro) => Model::Avro(avro),
+                None => refuse!("The schema has the type {}, not AVRO.", schema.format()),
+            },
             (Format::Protobuf | Format::ProtobufNoSr, Some(schema)) => {
                 let (descriptor, indexes) = message(schema, part.encoding.schema_name.as_deref())?;
                 prefix.extend(if prefix.is_empty() { Vec::new() } else { indexes });
@@ -60,7 +63,7 @@ impl Writer {
         };
         let mut out = self.prefix.clone();
         match (&self.model, self.part.encoding.format) {
-            (Model::Avro(avro), _) => avro.encode(&whole, &self.ty, &mut out)?,
+            (Model::Avro(schema), _) => avro::encode(schema, &whole, &self.ty, &mut out)?,
             (Model::Protobuf(message), _) => protobuf::encode(message, &self.part.fields, values, &mut out)?,
             (_, Format::Kafka) => out = plain::write_kafka(&whole),
             (_, Format::Delimited) => out = plain::join(values, self.part.encoding.delimiter).into_bytes(),

@@ -2,14 +2,14 @@
 
 use bytes::Bytes;
 use milena_connect_api::{Error, Result, Type, Value};
-use milena_schema::avro::{Input, Malformed};
+use milena_schema::avro::{Input, Kind, Malformed, TypeId};
 
-use super::types::{Id, Kind, Node, Types};
+use super::types::Types;
 use crate::MAX_DEPTH;
 use crate::model::{Budget, in_field, integer_as, refuse};
 
 /// The value of the type `id` that `bytes` start with.
-pub fn decode(types: &Types, id: Id, bytes: &[u8]) -> Result<Value> {
+pub fn decode(types: &Types, id: TypeId, bytes: &[u8]) -> Result<Value> {
     Decoder { types, input: Input(bytes), budget: Budget::default() }.value(id, 0)
 }
 
@@ -54,57 +54,65 @@ impl Decoder<'_> {
         })
     }
 
-    fn value(&mut self, id: Id, depth: usize) -> Result<Value> {
+    fn value(&mut self, id: TypeId, depth: usize) -> Result<Value> {
         if depth > MAX_DEPTH {
             refuse!("the record is nested deeper than {MAX_DEPTH} levels");
         }
         // null and empty records take no bytes
         self.budget.spend(size_of::<Value>())?;
-        let (node, depth) = (&self.types.nodes[id], depth + 1);
-        Ok(match &node.kind {
-            Kind::Null => Value::Null,
-            Kind::Primitive(kind) => self.primitive(kind)?,
+        let depth = depth + 1;
+
+        let types = self.types;
+        let mapping = types.mapping(id);
+        if let Some(primitive) = &mapping.primitive {
+            return self.primitive(primitive);
+        }
+
+        Ok(match &types.avro[id].kind {
             Kind::Fixed(size) => {
                 Value::Bytes(Bytes::copy_from_slice(self.input.take(*size).map_err(damaged)?))
             }
-            Kind::Enum(symbols) => {
+            Kind::Enum { symbols, .. } => {
                 let symbol = self.input.choice(symbols).map_err(damaged)?;
                 self.budget.spend(symbol.len())?;
                 Value::String(symbol.clone())
             }
-            Kind::Map(of) => {
-                Value::Map(self.blocks(|decoder| Ok((decoder.string()?, decoder.value(*of, depth)?)))?)
+            Kind::Map(values) => {
+                Value::Map(self.blocks(|decoder| Ok((decoder.string()?, decoder.value(*values, depth)?)))?)
             }
-            Kind::Array(of) => match &self.types.nodes[*of] {
-                Node { is_entry: true, kind: Kind::Record(members), .. } => {
-                    Value::Map(self.blocks(|decoder| {
-                        Ok((decoder.value(members[0].of, depth)?, decoder.value(members[1].of, depth)?))
-                    })?)
-                }
-                _ => Value::Array(self.blocks(|decoder| decoder.value(*of, depth))?),
+            Kind::Array(items) => match types.mapping(*items).entry {
+                Some((key, value)) => Value::Map(
+                    self.blocks(|decoder| Ok((decoder.value(key, depth)?, decoder.value(value, depth)?)))?,
+                ),
+                None => Value::Array(self.blocks(|decoder| decoder.value(*items, depth))?),
             },
             Kind::Union(branches) => self.union(branches, depth)?,
-            Kind::Record(members) => {
-                let mut values = Vec::with_capacity(members.len());
-                for member in members {
-                    values.push(self.value(member.of, depth).map_err(|error| in_field(&member.name, error))?);
+            Kind::Record { fields, .. } => {
+                let mut values = Vec::with_capacity(fields.len());
+                for field in fields {
+                    values.push(self.value(field.of, depth).map_err(|error| in_field(&field.name, error))?);
                 }
-                match node.is_anything() {
-                    true => values.into_iter().find(|value| *value != Value::Null).unwrap_or_default(),
-                    false => Value::Struct(values),
+                if mapping.is_anything {
+                    values.into_iter().find(|value| *value != Value::Null).unwrap_or_default()
+                } else {
+                    Value::Struct(values)
                 }
             }
+            // Of the primitive types, only `null` is left.
+            _ => Value::Null,
         })
     }
 
-    fn union(&mut self, branches: &[Id], depth: usize) -> Result<Value> {
+    fn union(&mut self, branches: &[TypeId], depth: usize) -> Result<Value> {
         let chosen = *self.input.choice(branches).map_err(damaged)?;
         let mut value = self.value(chosen, depth)?;
-        if matches!(value, Value::Null) || self.types.only_branch(branches).is_some() {
+        if matches!(value, Value::Null) || self.types.avro.only_branch(branches).is_some() {
             return Ok(value);
         }
+
+        // A struct with one field for each branch.
         self.budget.spend(branches.len() * size_of::<Value>())?;
         let field = |branch| if branch == chosen { std::mem::take(&mut value) } else { Value::Null };
-        Ok(Value::Struct(self.types.present(branches).map(field).collect()))
+        Ok(Value::Struct(self.types.avro.without_null(branches).map(field).collect()))
     }
 }

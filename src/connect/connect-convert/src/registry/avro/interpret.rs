@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use milena_connect_api::{Config, Field, Result, Schema, Type, Value};
+use milena_schema::avro::{self, Kind, TypeId};
 
 use super::decode::decode;
-use super::types::{Id, Kind, Member, Node, Types};
+use super::types::Types;
 use super::write::write_default;
 use super::{
     DEFAULT_PRECISION, ENUM, ENUM_DEFAULT, ENUM_DOC, FIELD_DEFAULT, FIELD_DOC, FIXED_SIZE, PRECISION,
-    RECORD_DOC, UNION, UNNAMED, simple_name,
+    RECORD_DOC, UNION, UNNAMED,
 };
 use crate::cache::own_weight;
 use crate::json::Json;
@@ -23,8 +24,10 @@ pub fn interpret(types: &Types, version: Option<i32>, config: &Config) -> Result
         has_full_names: config.flag("enhanced.avro.schema.support"),
         unfolding: Unfolding::default(),
     };
-    let schema = interpreter.schema(types.root, None)?;
-    let is_nullable = matches!(&types.nodes[types.root].kind, Kind::Union(branches) if types.only_branch(branches).is_some());
+    let root = types.avro.root();
+    let schema = interpreter.schema(root, None)?;
+    let is_nullable =
+        matches!(&types.avro[root].kind, Kind::Union(branches) if types.avro.only_branch(branches).is_some());
     Ok(Schema { version: schema.version.or(version.filter(|_| !is_nullable)), ..schema })
 }
 
@@ -37,24 +40,24 @@ struct Interpreter<'a> {
 
 impl Interpreter<'_> {
     /// `default` is that of the field.
-    fn schema(&mut self, id: Id, default: Option<&Json>) -> Result<Schema> {
-        let node = &self.types.nodes[id];
+    fn schema(&mut self, id: TypeId, default: Option<&Json>) -> Result<Schema> {
+        let node = &self.types.avro[id];
         if let Kind::Union(branches) = &node.kind
-            && let Some(only) = self.types.only_branch(branches)
+            && let Some(only) = self.types.avro.only_branch(branches)
         {
             return Ok(Schema { optional: branches.len() > 1, ..self.schema(only, None)? });
         }
         self.unfolding.enter(&node.name)?;
-        let mut schema = self.plain(node)?;
+        let mut schema = self.plain(id)?;
         self.add_properties(node, &mut schema);
-        let own_default = node.properties.get("connect.default");
+        let own_default = node.property("connect.default");
         if self.has_metadata && default.is_some() && own_default.is_none() {
             schema = schema.with_parameter(FIELD_DEFAULT, "true");
         }
         // Confluent's converter also ignores a default that does not fit
         let mut bytes = Vec::new();
         if default
-            .or(own_default)
+            .or(own_default.as_ref())
             .is_some_and(|default| write_default(self.types, id, default, 0, &mut bytes).is_ok())
         {
             schema.default = decode(self.types, id, &bytes).ok().filter(|default| *default != Value::Null);
@@ -63,69 +66,87 @@ impl Interpreter<'_> {
         Ok(schema)
     }
 
-    fn shared(&mut self, id: Id) -> Result<Arc<Schema>> {
+    fn shared(&mut self, id: TypeId) -> Result<Arc<Schema>> {
         self.schema(id, None).map(Arc::new)
     }
 
-    fn plain(&mut self, node: &Node) -> Result<Schema> {
-        let kind = match (&node.kind, node.properties.text("logicalType")) {
-            (Kind::Null, _) => refuse!("Connect has no type for an Avro field that is always null"),
-            (Kind::Primitive(Type::Int32), Some("date")) => return Ok(Logical::Date.schema()),
-            (Kind::Primitive(Type::Int32), Some("time-millis")) => return Ok(Logical::Time.schema()),
-            (Kind::Primitive(Type::Int64), Some("timestamp-millis")) => {
-                return Ok(Logical::Timestamp.schema());
+    fn plain(&mut self, id: TypeId) -> Result<Schema> {
+        let types = self.types;
+        let node = &types.avro[id];
+        let mapping = types.mapping(id);
+
+        let kind = match (&mapping.primitive, &node.kind, node.logical_type()) {
+            (Some(Type::Int32), _, Some("date")) => return Ok(Logical::Date.schema()),
+            (Some(Type::Int32), _, Some("time-millis")) => return Ok(Logical::Time.schema()),
+            (Some(Type::Int64), _, Some("timestamp-millis")) => return Ok(Logical::Timestamp.schema()),
+            (_, Kind::Bytes | Kind::Fixed(_), _) => return Ok(bytes(node, mapping.scale)),
+            (Some(primitive), ..) => primitive.clone(),
+            (_, Kind::Enum { symbols, default }, _) => {
+                return Ok(self.enumeration(node, symbols, default.as_deref()));
             }
-            (Kind::Primitive(Type::Bytes) | Kind::Fixed(_), _) => return Ok(bytes(node)),
-            (Kind::Primitive(kind), _) => kind.clone(),
-            (Kind::Enum(symbols), _) => return Ok(self.enumeration(node, symbols)),
-            (Kind::Map(of), _) => Type::Map(required(Type::String), self.shared(*of)?),
-            (Kind::Array(of), _) => match &self.types.nodes[*of] {
-                Node { is_entry: true, kind: Kind::Record(members), .. } => {
-                    Type::Map(self.shared(members[0].of)?, self.shared(members[1].of)?)
-                }
-                _ => Type::Array(self.shared(*of)?),
+            (_, Kind::Map(values), _) => Type::Map(required(Type::String), self.shared(*values)?),
+            (_, Kind::Array(items), _) => match types.mapping(*items).entry {
+                Some((key, value)) => Type::Map(self.shared(key)?, self.shared(value)?),
+                None => Type::Array(self.shared(*items)?),
             },
-            (Kind::Record(members), _) => return self.record(node, members),
-            (Kind::Union(branches), _) => {
-                let mut fields = Vec::new();
-                for branch in self.types.present(branches) {
-                    let name = self.types.nodes[branch].type_name(self.has_full_names);
-                    fields.push(Field::new(name, self.schema(branch, None)?.or_null()));
-                }
-                let optional = fields.len() < branches.len();
-                return Ok(Schema { optional, ..Schema::new(structure(fields)?).named(UNION) });
-            }
+            (_, Kind::Record { .. }, _) => return self.record(node),
+            (_, Kind::Union(branches), _) => return self.union(branches),
+            _ => refuse!("Connect has no type for an Avro field that is always null"),
         };
         Ok(Schema::new(kind))
     }
 
-    fn enumeration(&self, node: &Node, symbols: &[String]) -> Schema {
-        let mut schema = Schema::new(Type::String);
-        for (prefix, key) in [(ENUM_DOC, "doc"), (ENUM_DEFAULT, "default")] {
-            if let Some(text) = node.properties.text(key).filter(|_| self.has_metadata) {
-                schema = schema.with_parameter(format!("{prefix}{}", simple_name(&node.name)), text);
-            }
+    fn union(&mut self, branches: &[TypeId]) -> Result<Schema> {
+        let avro = &self.types.avro;
+        let mut fields = Vec::new();
+        for branch in avro.without_null(branches) {
+            let name = if self.has_full_names { avro[branch].label() } else { avro[branch].simple_label() };
+            fields.push(Field::new(name, self.schema(branch, None)?.or_null()));
         }
-        let add = |schema: Schema, symbol: &String| schema.with_parameter(format!("{ENUM}.{symbol}"), symbol);
-        symbols.iter().fold(schema.with_parameter(ENUM, &node.name), add)
+
+        let optional = fields.len() < branches.len();
+        Ok(Schema { optional, ..Schema::new(structure(fields)?).named(UNION) })
     }
 
-    fn record(&mut self, node: &Node, members: &[Member]) -> Result<Schema> {
-        let field =
-            |member: &Member| Ok(Field::new(&member.name, self.schema(member.of, member.default.as_ref())?));
-        let mut schema = Schema::new(Type::Struct(members.iter().map(field).collect::<Result<_>>()?));
+    fn enumeration(&self, node: &avro::Type, symbols: &[String], default: Option<&str>) -> Schema {
+        let mut schema = Schema::new(Type::String);
+        for (prefix, text) in [(ENUM_DOC, node.doc.as_deref()), (ENUM_DEFAULT, default)] {
+            if self.has_metadata
+                && let Some(text) = text
+            {
+                schema = schema.with_parameter(format!("{prefix}{}", node.simple_label()), text);
+            }
+        }
+
+        schema = schema.with_parameter(ENUM, &node.name);
+        for symbol in symbols {
+            schema = schema.with_parameter(format!("{ENUM}.{symbol}"), symbol);
+        }
+        schema
+    }
+
+    fn record(&mut self, node: &avro::Type) -> Result<Schema> {
+        let mut fields = Vec::new();
+        for field in node.fields() {
+            fields.push(Field::new(&field.name, self.schema(field.of, field.default_value().as_ref())?));
+        }
+        let mut schema = Schema::new(Type::Struct(fields));
+
         if self.has_metadata {
-            let own = node.properties.text("doc").map(|doc| (RECORD_DOC.to_owned(), doc.to_owned()));
-            let docs = members
-                .iter()
-                .filter_map(|member| Some((format!("{FIELD_DOC}{}", member.name), member.doc.clone()?)));
-            schema.parameters = own.into_iter().chain(docs).collect();
+            if let Some(doc) = &node.doc {
+                schema.parameters.push((RECORD_DOC.to_owned(), doc.clone()));
+            }
+            for field in node.fields() {
+                if let Some(doc) = &field.doc {
+                    schema.parameters.push((format!("{FIELD_DOC}{}", field.name), doc.clone()));
+                }
+            }
         }
         Ok(schema)
     }
 
-    fn add_properties(&self, node: &Node, schema: &mut Schema) {
-        let properties = &node.properties;
+    fn add_properties(&self, node: &avro::Type, schema: &mut Schema) {
+        let properties = node.properties();
         let parameters = properties.get("connect.parameters").filter(|_| self.has_metadata);
         let own = properties.members().iter().filter(|(name, _)| name.starts_with("avro"));
         set_parameters(schema, parameters.map_or(&[][..], Json::members).iter().chain(own));
@@ -138,10 +159,10 @@ impl Interpreter<'_> {
     }
 }
 
-fn bytes(node: &Node) -> Schema {
-    let mut schema = node.scale.map_or_else(|| Schema::new(Type::Bytes), Schema::decimal);
-    let precision = node.properties.int("precision").filter(|precision| *precision != DEFAULT_PRECISION);
-    if let (Some(_), Some(precision)) = (node.scale, precision) {
+fn bytes(node: &avro::Type, scale: Option<i32>) -> Schema {
+    let mut schema = scale.map_or_else(|| Schema::new(Type::Bytes), Schema::decimal);
+    let precision = node.number::<i32>("precision").filter(|precision| *precision != DEFAULT_PRECISION);
+    if let (Some(_), Some(precision)) = (scale, precision) {
         schema = schema.with_parameter(PRECISION, precision.to_string());
     }
     if let Kind::Fixed(size) = node.kind {

@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use milena_connect_api::{Config, Data, Result, Schema, Type, Value};
+use milena_connect_api::{Config, Data, Result, Schema, Value};
+use milena_schema::avro::Kind;
 
 use super::decode::decode;
 use super::interpret::interpret;
-use super::types::{Kind, Types};
+use super::types::Types;
 use crate::cache::weight;
 use crate::registry::Reader;
 
@@ -20,7 +21,7 @@ impl AvroReader {
     /// `version` is that of the schema in its subject.
     pub fn new(schema: &milena_schema::Schema, version: Option<i32>, config: &Config) -> Result<AvroReader> {
         let types = Types::new(schema)?;
-        let is_schemaless = types.nodes[types.root].is_anything();
+        let is_schemaless = types.mapping(types.avro.root()).is_anything;
         let schema = if is_schemaless { None } else { Some(Arc::new(interpret(&types, version, config)?)) };
         Ok(AvroReader { types, schema })
     }
@@ -32,9 +33,11 @@ impl Reader for AvroReader {
     }
 
     fn read(&mut self, payload: &[u8]) -> Result<Data> {
-        let value = match self.types.nodes[self.types.root].kind {
-            Kind::Primitive(Type::Bytes) => Value::Bytes(Bytes::copy_from_slice(payload)),
-            _ => decode(&self.types, self.types.root, payload)?,
+        let root = self.types.avro.root();
+        let value = match self.types.avro[root].kind {
+            // Confluent's serialisers leave out the length.
+            Kind::Bytes => Value::Bytes(Bytes::copy_from_slice(payload)),
+            _ => decode(&self.types, root, payload)?,
         };
         Ok(if value == Value::Null { Data::default() } else { Data { schema: self.schema.clone(), value } })
     }

@@ -1,9 +1,9 @@
 //! Writes a value with an Avro schema. Fields are matched by name, since the schema may be another than its own.
 
-use milena_connect_api::{Config, Data, Error, Result, Schema, Type, Value};
-use milena_schema::avro::{put_block, put_bytes, put_long};
+use milena_connect_api::{Config, Data, Error, Result, Schema, Value};
+use milena_schema::avro::{self, Field, Kind, TypeId, put_block, put_bytes, put_long};
 
-use super::types::{Id, Kind, Member, Node, Types};
+use super::types::Types;
 use super::{UNION, identifier, simple_name};
 use crate::MAX_DEPTH;
 use crate::java::Decimal;
@@ -23,16 +23,17 @@ pub struct AvroWriter {
     scrubs: bool,
 }
 
-fn unfit(node: &Node, value: &Value) -> Error {
-    Error::Data(format!("the Avro type is {}, but the value is {}", node.type_name(true), value_name(value)))
+fn unfit(node: &avro::Type, value: &Value) -> Error {
+    Error::Data(format!("the Avro type is {}, but the value is {}", node.label(), value_name(value)))
 }
 
 impl Writer for AvroWriter {
     fn write(&self, data: &Data, out: &mut Vec<u8>) -> Result<()> {
-        match (&self.types.nodes[self.types.root].kind, &data.value) {
+        let root = self.types.avro.root();
+        match (&self.types.avro[root].kind, &data.value) {
             // Confluent's serialisers leave out the length
-            (Kind::Primitive(Type::Bytes), Value::Bytes(bytes)) => out.extend_from_slice(bytes),
-            _ => self.value(self.types.root, data.schema.as_deref(), &data.value, out)?,
+            (Kind::Bytes, Value::Bytes(bytes)) => out.extend_from_slice(bytes),
+            _ => self.value(root, data.schema.as_deref(), &data.value, out)?,
         }
         Ok(())
     }
@@ -47,46 +48,49 @@ impl AvroWriter {
         })
     }
 
-    fn value(&self, id: Id, schema: Option<&Schema>, value: &Value, out: &mut Vec<u8>) -> Result<()> {
-        let node = &self.types.nodes[id];
-        match (&node.kind, value) {
+    fn value(&self, id: TypeId, schema: Option<&Schema>, value: &Value, out: &mut Vec<u8>) -> Result<()> {
+        let types = &self.types;
+        let mapping = types.mapping(id);
+
+        match (&types.avro[id].kind, value) {
             (Kind::Union(branches), _) => self.union(branches, schema, value, out),
-            (Kind::Record(members), _) if node.is_anything() => self.anything(members, value, out),
-            (Kind::Record(members), Value::Struct(_) | Value::Map(_)) => {
-                self.record(members, schema, value, out)
+            (Kind::Record { fields, .. }, _) if mapping.is_anything => self.anything(fields, value, out),
+            (Kind::Record { fields, .. }, Value::Struct(_) | Value::Map(_)) => {
+                self.record(fields, &mapping.defaults, schema, value, out)
             }
             (Kind::Array(of), Value::Array(items)) => {
                 put_block(items.iter(), out, |item, out| self.value(*of, item_schema(schema), item, out))
             }
-            (Kind::Array(of) | Kind::Map(of), Value::Map(entries)) => {
-                let ((keys, values), entry) = (entry_schemas(schema), &self.types.nodes[*of]);
-                put_block(entries.iter(), out, |(key, value), out| match (&node.kind, &entry.kind, key) {
+            (kind @ (Kind::Array(of) | Kind::Map(of)), Value::Map(entries)) => {
+                let (key_schema, value_schema) = entry_schemas(schema);
+                let entry = types.mapping(*of).entry;
+                put_block(entries.iter(), out, |(key, value), out| match (kind, entry, key) {
                     (Kind::Map(_), _, Value::String(key)) => {
                         put_bytes(key.as_bytes(), out);
-                        self.value(*of, values, value, out)
+                        self.value(*of, value_schema, value, out)
                     }
-                    (Kind::Array(_), Kind::Record(members), _) if entry.is_entry => {
-                        self.value(members[0].of, keys, key, out)?;
-                        self.value(members[1].of, values, value, out)
+                    (Kind::Array(_), Some((key_type, value_type)), _) => {
+                        self.value(key_type, key_schema, key, out)?;
+                        self.value(value_type, value_schema, value, out)
                     }
                     _ => refuse!("the Avro type has no place for a key that is {}", value_name(key)),
                 })
             }
-            (_, Value::Bytes(unscaled)) => match (schema.and_then(Logical::of), node.scale) {
-                (Some(Logical::Decimal(own)), Some(scale)) if own != scale => single(
-                    node,
-                    &Value::Bytes(Decimal::from_bytes(unscaled, own)?.rescaled(scale)?.to_bytes()),
-                    out,
-                ),
-                _ => single(node, value, out),
+            (_, Value::Bytes(unscaled)) => match (schema.and_then(Logical::of), mapping.scale) {
+                (Some(Logical::Decimal(own)), Some(scale)) if own != scale => {
+                    let rescaled =
+                        Value::Bytes(Decimal::from_bytes(unscaled, own)?.rescaled(scale)?.to_bytes());
+                    single(types, id, &rescaled, out)
+                }
+                _ => single(types, id, value, out),
             },
-            _ => single(node, value, out),
+            _ => single(types, id, value, out),
         }
     }
 
     fn union(
         &self,
-        branches: &[Id],
+        branches: &[TypeId],
         mut schema: Option<&Schema>,
         mut value: &Value,
         out: &mut Vec<u8>,
@@ -98,9 +102,9 @@ impl AvroWriter {
                 (chosen.map(|(field, _)| &*field.name), chosen.map(|(field, _)| &*field.schema));
             value = chosen.map_or(&Value::Null, |(_, value)| value);
         }
-        let node = |index: &usize| &self.types.nodes[branches[*index]];
+        let node = |index: &usize| &self.types.avro[branches[*index]];
         let is_wanted =
-            |index: &usize| wanted.is_some_and(|name| simple_name(name) == node(index).type_name(false));
+            |index: &usize| wanted.is_some_and(|name| simple_name(name) == node(index).simple_label());
         let fitting = (0..branches.len()).filter_map(|index| Some((fit(node(&index), value)?, index)));
         let Some((_, index)) =
             fitting.min_by_key(|(rank, index)| (branches.len() > 2 && !is_wanted(index), *rank))
@@ -113,7 +117,8 @@ impl AvroWriter {
 
     fn record(
         &self,
-        members: &[Member],
+        members: &[Field],
+        defaults: &[Option<Json>],
         schema: Option<&Schema>,
         value: &Value,
         out: &mut Vec<u8>,
@@ -137,7 +142,7 @@ impl AvroWriter {
                     .map(|(_, value)| (entry_schemas(schema).1, value)),
                 _ => None,
             };
-            let written = match (found, &member.default) {
+            let written = match (found, &defaults[index]) {
                 (Some((schema, value)), _) => self.value(member.of, schema, value, out),
                 (None, Some(default)) => write_default(&self.types, member.of, default, 0, out),
                 (None, None) => self.value(member.of, None, &Value::Null, out),
@@ -148,7 +153,7 @@ impl AvroWriter {
     }
 
     /// All fields are null, except for the one of the value's type.
-    fn anything(&self, members: &[Member], value: &Value, out: &mut Vec<u8>) -> Result<()> {
+    fn anything(&self, members: &[Field], value: &Value, out: &mut Vec<u8>) -> Result<()> {
         let name = match value {
             Value::Int8(_) | Value::Int16(_) | Value::Int32(_) => "int",
             Value::Int64(_) => "long",
@@ -157,9 +162,9 @@ impl AvroWriter {
             Value::Struct(_) => refuse!("a struct has no schema"),
             _ => value_name(value),
         };
-        members.iter().try_for_each(|member| match &self.types.nodes[member.of].kind {
+        members.iter().try_for_each(|member| match &self.types.avro[member.of].kind {
             Kind::Union(branches)
-                if branches.iter().all(|branch| !self.types.nodes[*branch].is_anything()) =>
+                if branches.iter().all(|branch| !self.types.mapping(*branch).is_anything) =>
             {
                 self.union(branches, None, if member.name == name { value } else { &Value::Null }, out)
             }
@@ -169,58 +174,61 @@ impl AvroWriter {
 }
 
 /// How well a branch fits: 0 is best.
-fn fit(node: &Node, value: &Value) -> Option<u8> {
+fn fit(node: &avro::Type, value: &Value) -> Option<u8> {
     let is_small = matches!(value, Value::Int8(_) | Value::Int16(_) | Value::Int32(_));
     Some(match (&node.kind, value) {
         (Kind::Null, Value::Null)
-        | (Kind::Primitive(Type::String), Value::String(_))
-        | (Kind::Primitive(Type::Bytes), Value::Bytes(_))
-        | (Kind::Primitive(Type::Boolean), Value::Boolean(_))
-        | (Kind::Primitive(Type::Int64), Value::Int64(_))
-        | (Kind::Primitive(Type::Float32), Value::Float32(_))
-        | (Kind::Primitive(Type::Float64), Value::Float64(_))
+        | (Kind::String, Value::String(_))
+        | (Kind::Bytes, Value::Bytes(_))
+        | (Kind::Boolean, Value::Boolean(_))
+        | (Kind::Long, Value::Int64(_))
+        | (Kind::Float, Value::Float32(_))
+        | (Kind::Double, Value::Float64(_))
         | (Kind::Array(_), Value::Array(_))
         | (Kind::Map(_), Value::Map(_))
-        | (Kind::Record(_), Value::Struct(_)) => 0,
-        (Kind::Primitive(Type::Int8 | Type::Int16 | Type::Int32), _) if is_small => 0,
-        (Kind::Enum(_), Value::String(_))
+        | (Kind::Record { .. }, Value::Struct(_)) => 0,
+        (Kind::Int, _) if is_small => 0,
+        (Kind::Enum { .. }, Value::String(_))
         | (Kind::Fixed(_), Value::Bytes(_))
-        | (Kind::Primitive(Type::Float64), Value::Float32(_))
-        | (Kind::Record(_), Value::Map(_)) => 1,
+        | (Kind::Double, Value::Float32(_))
+        | (Kind::Record { .. }, Value::Map(_)) => 1,
         (Kind::Array(_), Value::Map(_)) => 2,
-        (Kind::Primitive(Type::Int32 | Type::Int64), _) if integer(value).is_some() => 1,
-        (Kind::Primitive(Type::Float32 | Type::Float64), _) if integer(value).is_some() => 2,
+        (Kind::Int | Kind::Long, _) if integer(value).is_some() => 1,
+        (Kind::Float | Kind::Double, _) if integer(value).is_some() => 2,
         _ => return None,
     })
 }
 
 /// A value that is no container. Numbers are promoted as Avro promotes them.
-fn single(node: &Node, value: &Value, out: &mut Vec<u8>) -> Result<()> {
+fn single(types: &Types, id: TypeId, value: &Value, out: &mut Vec<u8>) -> Result<()> {
+    let node = &types.avro[id];
+    let mapping = types.mapping(id);
+
     match (&node.kind, value, integer(value)) {
         (Kind::Null, Value::Null, _) => {}
-        (Kind::Primitive(Type::String | Type::Bytes), Value::String(text), _) => {
-            put_bytes(text.as_bytes(), out)
+        (Kind::String | Kind::Bytes, Value::String(text), _) => put_bytes(text.as_bytes(), out),
+        (Kind::Bytes, Value::Bytes(own), _) => put_bytes(own, out),
+        (Kind::Boolean, Value::Boolean(flag), _) => out.push((*flag).into()),
+        (Kind::Float, Value::Float32(number), _) => out.extend(number.to_le_bytes()),
+        (Kind::Double, Value::Float64(number), _) => out.extend(number.to_le_bytes()),
+        (Kind::Double, Value::Float32(number), _) => out.extend(f64::from(*number).to_le_bytes()),
+        (Kind::Float, _, Some(number)) => out.extend((number as f32).to_le_bytes()),
+        (Kind::Double, _, Some(number)) => out.extend((number as f64).to_le_bytes()),
+        (_, _, Some(number)) => {
+            let Some(primitive) = &mapping.primitive else { return Err(unfit(node, value)) };
+            integer_as(primitive, number)?;
+            put_long(number, out);
         }
-        (Kind::Primitive(Type::Bytes), Value::Bytes(own), _) => put_bytes(own, out),
-        (Kind::Primitive(Type::Boolean), Value::Boolean(flag), _) => out.push((*flag).into()),
-        (Kind::Primitive(Type::Float32), Value::Float32(number), _) => out.extend(number.to_le_bytes()),
-        (Kind::Primitive(Type::Float64), Value::Float64(number), _) => out.extend(number.to_le_bytes()),
-        (Kind::Primitive(Type::Float64), Value::Float32(number), _) => {
-            out.extend(f64::from(*number).to_le_bytes())
-        }
-        (Kind::Primitive(Type::Float32), _, Some(number)) => out.extend((number as f32).to_le_bytes()),
-        (Kind::Primitive(Type::Float64), _, Some(number)) => out.extend((number as f64).to_le_bytes()),
-        (Kind::Primitive(kind), _, Some(number)) => {
-            integer_as(kind, number).map(|_| put_long(number, out))?
-        }
-        (Kind::Enum(symbols), Value::String(text), _) => {
+        (Kind::Enum { symbols, .. }, Value::String(text), _) => {
             match symbols.iter().position(|symbol| symbol == text) {
                 Some(index) => put_long(index as i64, out),
                 None => refuse!("the value is not a symbol of the enum {}", node.name),
             }
         }
         (Kind::Fixed(size), Value::Bytes(own), _) if own.len() == *size => out.extend_from_slice(own),
-        (Kind::Fixed(size @ ..=1024), Value::Bytes(own), _) if node.scale.is_some() && own.len() < *size => {
+        (Kind::Fixed(size @ ..=1024), Value::Bytes(own), _)
+            if mapping.scale.is_some() && own.len() < *size =>
+        {
             let sign = if own.first().is_some_and(|first| *first >= 0x80) { 0xff } else { 0 };
             out.extend(std::iter::repeat_n(sign, size - own.len()).chain(own.iter().copied()));
         }
@@ -230,13 +238,13 @@ fn single(node: &Node, value: &Value, out: &mut Vec<u8>) -> Result<()> {
 }
 
 /// Encodes a default, which the schema has in JSON.
-pub fn write_default(types: &Types, id: Id, json: &Json, depth: usize, out: &mut Vec<u8>) -> Result<()> {
+pub fn write_default(types: &Types, id: TypeId, json: &Json, depth: usize, out: &mut Vec<u8>) -> Result<()> {
     if depth > MAX_DEPTH || out.len() > DEFAULT_BYTES_MAX {
         refuse!("the default is too large");
     }
-    let (node, nested) = (&types.nodes[id], |id, json: &Json, out: &mut Vec<u8>| {
-        write_default(types, id, json, depth + 1, out)
-    });
+
+    let node = &types.avro[id];
+    let nested = |id, json: &Json, out: &mut Vec<u8>| write_default(types, id, json, depth + 1, out);
     match (&node.kind, json) {
         (Kind::Union(branches), _) if !branches.is_empty() => {
             out.push(0);
@@ -249,23 +257,29 @@ pub fn write_default(types: &Types, id: Id, json: &Json, depth: usize, out: &mut
             put_bytes(key.as_bytes(), out);
             nested(*of, value, out)
         }),
-        // only fields that take bytes may be missing, which limits the time too
-        (Kind::Record(members), Json::Object(_)) => members.iter().try_for_each(|member| {
-            let before = out.len();
-            let given = json.get(&member.name);
-            nested(member.of, given.or(member.default.as_ref()).unwrap_or(&Json::Null), out)?;
-            if given.is_none() && out.len() == before {
-                refuse!("the default lacks the field `{}`", member.name)
-            } else {
-                Ok(())
+        (Kind::Record { fields, .. }, Json::Object(_)) => {
+            for (field, default) in fields.iter().zip(&types.mapping(id).defaults) {
+                let before = out.len();
+                let given = json.get(&field.name);
+                nested(field.of, given.or(default.as_ref()).unwrap_or(&Json::Null), out)?;
+
+                // Only fields that take bytes may be missing, which limits the time too.
+                if given.is_none() && out.len() == before {
+                    refuse!("the default lacks the field `{}`", field.name);
+                }
             }
-        }),
-        (Kind::Primitive(Type::Bytes) | Kind::Fixed(_), Json::String(text)) => {
-            single(node, &Value::Bytes(text.chars().map(|next| next as u8).collect()), out)
+            Ok(())
         }
-        (Kind::Enum(_), Json::String(text)) => single(node, &Value::String(text.to_string()), out),
-        (Kind::Primitive(kind), _) => single(node, &read_primitive(&Schema::new(kind.clone()), json)?, out),
+        (Kind::Bytes | Kind::Fixed(_), Json::String(text)) => {
+            single(types, id, &Value::Bytes(text.chars().map(|next| next as u8).collect()), out)
+        }
+        (Kind::Enum { .. }, Json::String(text)) => single(types, id, &Value::String(text.to_string()), out),
         (Kind::Null, Json::Null) => Ok(()),
-        _ => refuse!("the default does not fit the Avro type {}", node.type_name(true)),
+        _ => match &types.mapping(id).primitive {
+            Some(primitive) => {
+                single(types, id, &read_primitive(&Schema::new(primitive.clone()), json)?, out)
+            }
+            None => refuse!("the default does not fit the Avro type {}", node.label()),
+        },
     }
 }
