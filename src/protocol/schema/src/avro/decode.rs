@@ -2,7 +2,7 @@
 
 use std::fmt::{Debug, Display, Write};
 
-use num_bigint::{BigInt, Sign};
+use milena_formats::decimal::Decimal;
 
 use super::input::Input;
 use super::model::{Avro, Kind, Type, TypeId};
@@ -60,7 +60,9 @@ impl Decoder<'_> {
     fn bytes(&mut self, of: &Type, size: usize) -> Result<()> {
         let bytes = self.input.take(size)?;
         match of.decimal() {
-            Some((_, scale)) if size <= MAX_DECIMAL_BYTES => self.put(decimal(bytes, scale as usize)),
+            Some((_, scale)) if size <= MAX_DECIMAL_BYTES => {
+                self.put(Decimal::from_be_bytes_unlimited(bytes, scale.into()).to_java_string())
+            }
             _ => self.put(Quoted(&bytes.iter().copied().map(char::from).collect::<String>())),
         }
     }
@@ -127,22 +129,4 @@ impl Decoder<'_> {
         }
         self.put(close)
     }
-}
-
-/// A big-endian two's complement integer, divided by ten to the power of `scale`, as Java's `BigDecimal` prints it.
-fn decimal(bytes: &[u8], scale: usize) -> String {
-    let unscaled = BigInt::from_signed_bytes_be(bytes);
-    let sign = if unscaled.sign() == Sign::Minus { "-" } else { "" };
-    let digits = unscaled.magnitude().to_string();
-
-    if scale > digits.len() + 5 {
-        let (first, rest) = digits.split_at(1);
-        let point = if rest.is_empty() { "" } else { "." };
-        return format!("{sign}{first}{point}{rest}E-{}", scale - rest.len());
-    }
-
-    let padded = format!("{digits:0>width$}", width = scale + 1);
-    let (whole, fraction) = padded.split_at(padded.len() - scale);
-    let point = if fraction.is_empty() { "" } else { "." };
-    format!("{sign}{whole}{point}{fraction}")
 }
