@@ -1,47 +1,34 @@
 //! Runs Milena under faults in the simulated world of `milena_world`, and checks its guarantees.
+//!
+//! Each module uses only those that come before it here:
+//!
+//! 1. [`plan`] is a run as a value, and [`observation`] is what happened in it.
+//! 2. [`oracle`] checks observations. [`cluster`] keeps the nodes of a plan running.
+//! 3. [`fault`] harms the cluster, and [`workload`] uses it.
+//! 4. [`draw`] makes a plan from a seed, [`plan_file`] from a text, and [`run`] runs it.
+//! 5. [`campaign`] runs many plans, [`shrink`] reduces one that fails, [`museum`] plants known bugs, and
+//!    [`guarantees`] lists what is checked.
+//! 6. [`view`] shows a run. [`scenario`], [`control_plane`], [`companion`] and [`mini_cluster`] are runs without a plan.
+//! 7. [`command`] is the command line.
 
 pub mod campaign;
+pub mod cluster;
 pub mod command;
-pub mod connect;
+pub mod companion;
 pub mod control_plane;
+pub mod draw;
 pub mod fault;
+pub mod guarantees;
+pub mod logs;
 pub mod mini_cluster;
+pub mod museum;
+pub mod observation;
 pub mod oracle;
 pub mod plan;
+pub mod plan_file;
 mod probes;
-pub mod registry;
+pub mod run;
 pub mod scenario;
-pub mod security;
 pub mod shrink;
-pub mod streams;
 pub mod view;
 pub mod workload;
-
-pub use milena_world::{
-    DRIFT_PPM_MAX, Data, Difference, DiskControl, DiskEffect, DiskFault, DiskOp, DiskProfile, DiskStats,
-    Divergence, EPOCH_MS, EVENTS_MAX, Event, Failure, FileKind, Link, Loss, NetStats, Node, NodeFaults,
-    NodeStats, Options, Random, Ratio, RunResult, Salt, Start, Stream, When, World, double_run,
-    double_run_with, first_difference, run, run_with, start,
-};
-
-mod disk {
-    pub use milena_world::{DiskControl, DiskStats, FileKind, Loss};
-}
-mod entropy {
-    pub use milena_world::{Ratio, Salt, Stream};
-}
-mod net {
-    pub use milena_world::{Frame, WINDOW};
-}
-mod node {
-    pub use milena_world::{Node, start};
-}
-mod run {
-    pub use milena_world::{Failure, Options, RunResult, run_with};
-}
-mod trace {
-    pub use milena_world::{Data, Event, digest, digest_of, mix};
-}
-mod world {
-    pub use milena_world::{Random, World};
-}

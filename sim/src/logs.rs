@@ -3,13 +3,11 @@
 use std::fmt::{self, Write};
 use std::sync::OnceLock;
 
+use milena_world::{Data, World};
 use tracing::field::{Field, Visit};
 use tracing::span::{Attributes, Id, Record};
 use tracing::subscriber::{DefaultGuard, NoSubscriber};
 use tracing::{Dispatch, Event, Level, Metadata, Subscriber};
-
-use crate::trace::Data;
-use crate::world::World;
 
 /// Adds what this thread logs at `level` and above to the list of events, until the guard is dropped.
 pub fn keep_logs(world: &World, level: Level) -> DefaultGuard {

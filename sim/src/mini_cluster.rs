@@ -9,11 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use milena_runtime::io::{AsyncReadExt, AsyncWriteExt, Error, ErrorKind, Result};
 use milena_runtime::{Connection, Disk, File, Lane, Open, Runtime, Shared, Signal};
-
-use crate::entropy::{Ratio, Salt};
-use crate::node::{Node, start};
-use crate::world::World;
-use crate::{DiskEffect, DiskFault, DiskOp};
+use milena_world::{DiskEffect, DiskFault, DiskOp, Node, Ratio, Salt, World, start};
 
 const RECORD: usize = 64;
 const PORT: u16 = 9;

@@ -1,12 +1,13 @@
 //! The control plane of several nodes under faults: some seeds, and one of them twice.
 
+use milena_world::double_run;
+
 #[path = "../../tests/streams/scenarios.rs"]
 mod streams_scenarios;
 
 use std::time::Duration;
 
 use milena_sim::control_plane::{Counts, execute, run_phases};
-use milena_sim::double_run;
 
 #[test]
 fn three_and_five_nodes_pass_under_faults() {
@@ -31,7 +32,7 @@ fn two_runs_of_a_seed_are_equal() {
 
 #[test]
 fn two_registries_keep_their_schemas_under_faults() {
-    use milena_sim::registry;
+    use milena_sim::companion::registry;
     let twice = double_run(0, registry::LIMIT, registry::run_phases);
     let mut runs = vec![twice.unwrap_or_else(|difference| panic!("{difference}")).expect()];
     runs.extend((1..5).map(|seed| registry::execute(seed).expect()));
@@ -42,7 +43,7 @@ fn two_registries_keep_their_schemas_under_faults() {
 
 #[test]
 fn a_streams_application_is_exact_under_faults() {
-    use milena_sim::streams;
+    use milena_sim::companion::streams;
     let twice = double_run(0, streams::LIMIT, streams::run_phases);
     let runs =
         [twice.unwrap_or_else(|difference| panic!("{difference}")).expect(), streams::execute(1).expect()];
@@ -53,14 +54,14 @@ fn a_streams_application_is_exact_under_faults() {
 
 #[test]
 fn streams_instances_answer_queries_handle_errors_and_are_reset() {
-    use milena_sim::streams::{LIMIT, on_calm_cluster};
+    use milena_sim::companion::streams::{LIMIT, on_calm_cluster};
     let scenarios = |client| streams_scenarios::all(client, "state".to_owned());
-    milena_sim::run(0, LIMIT, move |world| on_calm_cluster(world, scenarios)).expect();
+    milena_world::run(0, LIMIT, move |world| on_calm_cluster(world, scenarios)).expect();
 }
 
 #[test]
 fn connect_workers_lose_and_repeat_nothing_under_faults() {
-    use milena_sim::connect;
+    use milena_sim::companion::connect;
     let twice = double_run(2, connect::LIMIT, connect::run_phases);
     let mut runs = vec![twice.unwrap_or_else(|difference| panic!("{difference}")).expect()];
     runs.push(connect::execute(1).expect());
@@ -71,7 +72,7 @@ fn connect_workers_lose_and_repeat_nothing_under_faults() {
 
 #[test]
 fn brokers_follow_changes_of_users_acls_and_quotas_under_faults() {
-    use milena_sim::security;
+    use milena_sim::companion::security;
     let twice = double_run(0, security::LIMIT, security::run_phases);
     let mut runs = vec![twice.unwrap_or_else(|difference| panic!("{difference}")).expect()];
     runs.extend((1..8).map(|seed| security::execute(seed).expect()));

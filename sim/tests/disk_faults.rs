@@ -7,9 +7,9 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use milena_sim::campaign::{How, execute};
 use milena_sim::plan::Plan;
-use milena_sim::{Data, DiskEffect, DiskFault, DiskOp, DiskStats, Event, FileKind, RunResult, When};
+use milena_sim::run::{How, execute};
+use milena_world::{Data, DiskEffect, DiskFault, DiskOp, DiskStats, Event, FileKind, RunResult, When};
 use transactions::StartFault;
 
 /// When the fault happens, in microseconds. By then there are closed segments, and clients are active.

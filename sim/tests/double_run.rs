@@ -3,9 +3,9 @@
 
 use std::process::Command;
 
-use milena_sim::campaign::{How, execute};
-use milena_sim::plan::draw;
-use milena_sim::{Data, first_difference};
+use milena_sim::draw::draw;
+use milena_sim::run::{How, execute};
+use milena_world::{Data, first_difference};
 
 /// Arbitrary seeds.
 const SEEDS: [u64; 6] = [1, 2, 3, 77, 1_000, 4_294_967_296];

@@ -3,8 +3,8 @@
 
 use std::fmt::Write as _;
 
-use milena_sim::campaign::{How, Outcome, execute};
 use milena_sim::plan::Plan;
+use milena_sim::run::{How, Outcome, execute};
 
 const ENDED: &str = "a broker was fenced as soon as its process ended";
 const FENCED: &str = "a broker's session expired";

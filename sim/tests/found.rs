@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-use milena_sim::campaign::{How, execute};
 use milena_sim::plan::Plan;
+use milena_sim::run::{How, execute};
 
 #[test]
 fn plans_that_once_failed_pass() {

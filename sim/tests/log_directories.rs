@@ -4,9 +4,9 @@
 
 use std::collections::BTreeSet;
 
-use milena_sim::campaign::{How, execute};
 use milena_sim::plan::Plan;
-use milena_sim::{Data, Event};
+use milena_sim::run::{How, execute};
+use milena_world::{Data, Event};
 
 /// When the fault happens, in microseconds.
 const FAULT_US: usize = 1_500_000;

@@ -1,8 +1,8 @@
 //! Tests the page of a run in a real browser without a window: it loads, searches, and shows the same causes of an
 //! event as the simulator. Skipped if there is no Chromium in the path.
 
-use milena_sim::campaign::{How, execute};
-use milena_sim::plan::draw;
+use milena_sim::draw::draw;
+use milena_sim::run::{How, execute};
 use milena_sim::view::{About, View, browser, dump, page};
 
 fn page_of(seed: u64) -> (View, String) {

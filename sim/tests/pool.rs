@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use milena_sim::campaign::{Pool, Report, Request};
-use milena_sim::plan::draw;
+use milena_sim::draw::draw;
 
 /// The scripts are files of the repository: a file that this process writes may still be open for writing in a
 /// child process of another test.

@@ -2,6 +2,8 @@
 //! acks=all. Whatever happens to the brokers, no acknowledged record is lost or duplicated, and at the end all
 //! replicas have the same bytes.
 
+use milena_world::{Node, RunResult, Salt, World, run};
+
 #[path = "replication/controller.rs"]
 mod controller;
 #[path = "replication/disks.rs"]
@@ -24,7 +26,6 @@ use std::time::Duration;
 use milena_client::{
     Acks, Client, ClientConfig, FetchOptions, HostPort, NewTopic, Producer, ProducerConfig, ProducerRecord,
 };
-use milena_sim::{Node, RunResult, Salt, World, run};
 use milena_types::{Offset, PartitionIndex, TopicName};
 
 use controller::TestController;

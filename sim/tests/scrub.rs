@@ -1,9 +1,9 @@
 //! Corruption in a closed segment that no client reads is found within a time limit: one interval of scrubbing plus
 //! the time to read the log. Without scrubbing it is not found.
 
-use milena_sim::Data;
-use milena_sim::campaign::{How, execute};
 use milena_sim::plan::Plan;
+use milena_sim::run::{How, execute};
+use milena_world::Data;
 
 /// When a bit flips, in nanoseconds.
 const ROT_NS: u64 = 10_000_000_000;

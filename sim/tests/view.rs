@@ -3,9 +3,9 @@
 use std::io::Write;
 use std::process::{Command, Stdio};
 
-use milena_sim::campaign::{How, Outcome, execute};
-use milena_sim::fault::Fault;
-use milena_sim::plan::{Args, Plan, draw};
+use milena_sim::draw::draw;
+use milena_sim::plan::{Args, Fault, Plan};
+use milena_sim::run::{How, Outcome, execute};
 use milena_sim::view::{Filter, Layer, View, step};
 
 fn watched(plan: Plan) -> (Outcome, View) {
@@ -88,7 +88,7 @@ fn an_acknowledgement_leads_back_to_the_send() {
 #[test]
 fn a_failed_sync_is_shown_between_its_fault_and_the_nodes_log() {
     let args = Args::new().with("op", "sync").with("times", 1);
-    let fault = Fault { at_us: 1_000_000, kind: "failed-sync".to_owned(), args };
+    let fault = Fault::new(1_000_000, "failed-sync", args);
     let (_, view) = watched(with_faults(42, vec![fault]));
     let failed = view.moments.iter().position(|moment| moment.kind == "sync-fails").expect("a sync fails");
     let faults = view.moments[..failed].iter().filter(|moment| moment.kind == "disk-fault");

@@ -1,7 +1,7 @@
 //! The fingerprint of a failure: the rule and the message without numbers that differ from run to run. Failures of
 //! the same kind have the same fingerprint.
 
-use crate::trace::digest;
+use milena_world::digest;
 
 /// A word of at least this length with letters and digits is an id.
 const ID_MIN: usize = 12;

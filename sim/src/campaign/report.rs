@@ -3,11 +3,14 @@
 
 use std::collections::BTreeMap;
 
+use milena_world::Failure;
 use serde::{Deserialize, Serialize};
 
-use super::{Outcome, tally};
-use crate::plan::{Broke, Plan, SavedPlan, fingerprint};
-use crate::run::Failure;
+use super::fingerprint::fingerprint;
+use super::sums::sums;
+use crate::plan::Plan;
+use crate::plan_file::{Broke, SavedPlan};
+use crate::run::Outcome;
 
 /// The rule that is broken if the second run of a plan differs from the first.
 pub const DOUBLE_RUN: &str = "double-run";
@@ -45,8 +48,8 @@ impl Request {
     pub fn to_plan(&self) -> Result<Plan, String> {
         match (&self.plan, &self.families) {
             (Some(text), _) => text.parse().map_err(|error| format!("{error}")),
-            (None, None) => Ok(crate::plan::draw_nodes(self.seed, self.nodes)),
-            (None, Some(families)) => Ok(crate::plan::draw_with(self.seed, self.nodes, families)),
+            (None, None) => Ok(crate::draw::draw_nodes(self.seed, self.nodes)),
+            (None, Some(families)) => Ok(crate::draw::draw_with(self.seed, self.nodes, families)),
         }
     }
 }
@@ -121,7 +124,7 @@ impl Report {
                 .counts
                 .least_explained
                 .map(|stall| (stall.unexplained.as_millis() as u64, stall.to_string())),
-            sums: tally::sums(outcome),
+            sums: sums(outcome),
             broken,
         }
     }

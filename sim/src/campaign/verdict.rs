@@ -1,7 +1,7 @@
 //! Says whether a saved plan still fails in the same way on this build.
 
 use super::Report;
-use crate::plan::Broke;
+use crate::plan_file::Broke;
 
 /// Compares `report`, a run on this build, with how the plan failed (`broke`) when it was saved.
 pub fn verdict(broke: &Broke, report: &Report) -> String {

@@ -5,7 +5,8 @@ use std::io::{self, BufRead, Write};
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-use super::{How, Report, Request, execute};
+use super::{Report, Request};
+use crate::run::{How, execute};
 
 /// The address space of a worker in bytes. A run that needs more has failed.
 const MEMORY_MAX: u64 = 4 << 30;

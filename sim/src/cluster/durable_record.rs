@@ -5,9 +5,9 @@ use bytes::Bytes;
 use milena_batch::{Batch, BatchHeader, Limits};
 use milena_log::names::{SegmentFile, base_of, segment_file};
 use milena_types::Offset;
+use milena_world::DiskControl;
 
-use crate::disk::DiskControl;
-use crate::workload::Payload;
+use crate::observation::Payload;
 
 /// Checks that the record of `payload` is durable at `offset`. The error says what is missing.
 pub(crate) fn check_durable(disk: &DiskControl, payload: Payload, offset: Offset) -> Result<(), String> {

@@ -7,15 +7,15 @@ use milena_broker::{Hosted, Snapshot, Standing};
 use milena_metadata::{Image, Partition};
 use milena_types::{LeaderEpoch, NodeId, Offset};
 
-use super::Cluster;
-use crate::control_plane::Agreement;
-use crate::oracle::{Counted, Observation};
-use crate::workload::{COMPACTED, GROUPS, GROUPS_TOPIC, PlanPartition, UNUSED_TOPICS, transaction};
+use super::{Cluster, MetadataReader};
+use crate::observation::{Counted, Observation};
+use crate::plan::topics::{COMPACTED, GROUPS, GROUPS_TOPIC, UNUSED_TOPICS};
+use crate::plan::{PlanPartition, transactions};
 
 impl Cluster {
     /// The reader of the committed metadata.
-    pub(crate) fn metadata(&self) -> &Agreement {
-        &self.agreement
+    pub(crate) fn metadata(&self) -> &MetadataReader {
+        &self.metadata_reader
     }
 
     /// The numbers of the voters, according to this node, and whether it leads them.
@@ -107,7 +107,9 @@ impl Cluster {
                 .collect()
         };
         let broker = self.running().and_then(|running| running.broker.upgrade());
-        broker.is_some_and(|broker| epochs(&broker.snapshot_now().image) < self.agreement.with_image(epochs))
+        broker.is_some_and(|broker| {
+            epochs(&broker.snapshot_now().image) < self.metadata_reader.with_image(epochs)
+        })
     }
 
     /// Whether no running node moves a replica to another log directory.
@@ -128,7 +130,7 @@ impl Cluster {
         for topic in snapshot.image.topics() {
             let number = match topic.name.as_str() {
                 GROUPS_TOPIC => Some(GROUPS),
-                transaction::STATE_TOPIC => Some(transaction::STATE),
+                transactions::STATE_TOPIC => Some(transactions::STATE),
                 name => name.strip_prefix('t').and_then(|number| number.parse().ok()),
             };
             let is_new = |number: &u16| *number >= UNUSED_TOPICS && *number != COMPACTED.topic;
@@ -164,7 +166,7 @@ impl Cluster {
 
     /// The state of `tp`, if the leader according to the metadata leads.
     pub(crate) fn standing(&self, tp: PlanPartition) -> Option<Observation> {
-        let decided = self.agreement.partition(&tp.topic_name(), tp.index())?;
+        let decided = self.metadata_reader.partition(&tp.topic_name(), tp.index())?;
         let of = |member: Cluster| {
             let broker = member.running()?.broker.upgrade()?;
             let found = broker.snapshot_now().by_name(&tp.topic_name(), i32::from(tp.partition));

@@ -9,12 +9,10 @@ use milena_metalog::{MetaEvent, MetaLog, VotersOrigin};
 use milena_runtime::{Lane, Runtime};
 use milena_types::{LeaderEpoch, NodeId, Offset, PartitionIndex};
 use milena_wire::metadata_record::MetadataRecord;
+use milena_world::{World, digest};
 
-use super::Counts;
 use super::partition_changes::PartitionChanges;
-use crate::oracle::{Observation, OfMetadata, OfVoter};
-use crate::trace::digest;
-use crate::world::World;
+use crate::observation::{Observation, OfMetadata, OfVoter};
 
 /// Everything that was read. Clones share it.
 #[derive(Clone, Default)]
@@ -30,6 +28,16 @@ struct Told {
     compared: u64,
     snapshots: u64,
     changes: PartitionChanges,
+}
+
+/// How much of the metadata log was read.
+pub(crate) struct ReadCounts {
+    /// Terms of active controllers.
+    pub(crate) terms: u64,
+    /// Snapshots that were compared with the whole log.
+    pub(crate) snapshots: u64,
+    /// Batches that were compared with what another process had read.
+    pub(crate) compared: u64,
 }
 
 impl MetadataReader {
@@ -131,11 +139,10 @@ impl MetadataReader {
         batches.flat_map(|(base, (_, records))| (base.get()..).map(Offset).zip(records.clone())).collect()
     }
 
-    /// Adds the counts of this reader.
-    pub(super) fn counts(&self, counts: Counts) -> Counts {
-        let reported = self.lock();
-        let (terms, snapshots) = (reported.epochs.len() as u64, reported.snapshots);
-        Counts { terms, snapshots, compared: reported.compared, ..counts }
+    /// How much was read so far.
+    pub(crate) fn counts(&self) -> ReadCounts {
+        let told = self.lock();
+        ReadCounts { terms: told.epochs.len() as u64, snapshots: told.snapshots, compared: told.compared }
     }
 }
 
@@ -235,7 +242,7 @@ mod tests {
         assert!(matches!(&again[..], [OfMetadata::Batch { digest, .. }] if digest == first), "{again:?}");
         let other = metadata_reader.take_in(&batch(0, vec![topic("bb")]));
         assert!(matches!(&other[..], [OfMetadata::Batch { digest, .. }] if digest != first), "{other:?}");
-        assert_eq!(metadata_reader.counts(Counts::default()).compared, 2);
+        assert_eq!(metadata_reader.counts().compared, 2);
     }
 
     #[test]
@@ -253,7 +260,7 @@ mod tests {
             "it lacks a record"
         );
         assert_eq!(metadata_reader.take_in(&snapshot(9, Vec::new())), [], "not all batches were read");
-        assert_eq!(metadata_reader.counts(Counts::default()).snapshots, 3);
+        assert_eq!(metadata_reader.counts().snapshots, 3);
     }
 
     #[test]

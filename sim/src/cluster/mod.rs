@@ -2,7 +2,13 @@
 //! supervisor restarts a node whenever it is down, as systemd would, and must not help it in any other way. Each
 //! value of `Cluster` acts on one of the nodes.
 
+mod durable_record;
 mod inspect;
+pub(crate) mod log_files;
+mod metadata_reader;
+mod partition_changes;
+mod recovery_points;
+mod traffic;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -17,16 +23,17 @@ use milena_node::{Format, Formatting};
 use milena_runtime::sync::Notify;
 use milena_runtime::{Runtime, select};
 use milena_types::{DirectoryId, ErrorCode, LeaderEpoch, Offset};
+use milena_world::{DiskControl, Node, World, start};
 
-use super::durable_record::check_durable;
-use super::recovery_points::{durable_claims, durable_end};
-use crate::control_plane::{Agreement, Traffic};
-use crate::disk::DiskControl;
-use crate::node::{Node, start};
-use crate::oracle::{Judge, Observation};
-use crate::plan::Plan;
-use crate::workload::{Payload, PlanPartition, log_end, report_stopped_epochs};
-use crate::world::World;
+use crate::observation::{Observation, Payload};
+use crate::oracle::Judge;
+use crate::plan::{Plan, PlanPartition};
+use durable_record::check_durable;
+use log_files::{log_end, report_stopped_epochs};
+pub(crate) use metadata_reader::MetadataReader;
+use recovery_points::durable_end;
+pub(crate) use recovery_points::{durable_claims, records_below};
+pub(crate) use traffic::{Traffic, VOTE};
 
 /// The cluster id with several nodes. A single node draws its own.
 const CLUSTER: &str = "milena-several-nodes-2";
@@ -61,7 +68,7 @@ pub struct Cluster {
     /// The directories of partitions that may move to another node.
     moved: Arc<BTreeSet<String>>,
     /// Compares what the nodes read from the metadata log.
-    agreement: Agreement,
+    metadata_reader: MetadataReader,
     /// What the nodes send to controllers.
     pub(crate) traffic: Traffic,
     /// The disk that a fault with this clone acts on.
@@ -129,7 +136,7 @@ impl Cluster {
             control: world.node("lab"),
             plan: Arc::new(plan.clone()),
             moved: Arc::new(plan.moved()),
-            agreement: Agreement::default(),
+            metadata_reader: MetadataReader::default(),
             traffic: Traffic::default(),
             disk_index: 0,
             state: Arc::default(),
@@ -397,7 +404,7 @@ impl Cluster {
         if self.plan.nodes > 1 || self.plan.is_within_promises() {
             let (cluster, process) = (self.clone(), (self.node.name(), incarnation));
             let report = move |seen: &Observation| cluster.observe(seen);
-            self.agreement.follow(&self.world, &runtime, &running.metalog, process, report);
+            self.metadata_reader.follow(&self.world, &runtime, &running.metalog, process, report);
         }
         self.member(|member| member.running = Some(running));
         self.world.note("serves", incarnation);
@@ -609,11 +616,11 @@ impl Cluster {
     }
 
     fn heal_node(&self) {
-        self.node.set_accept(|kernel| *kernel = crate::NodeFaults::default());
+        self.node.set_accept(|kernel| *kernel = milena_world::NodeFaults::default());
         for disk in self.disks() {
             disk.clear_faults();
             disk.set_capacity(None);
-            disk.set_profile(crate::DiskProfile::default());
+            disk.set_profile(milena_world::DiskProfile::default());
             disk.unstall();
             disk.mount();
         }

@@ -9,9 +9,10 @@ use milena_log::checkpoint::decode_offsets;
 use milena_log::clean::SWAP;
 use milena_log::names::{DELETED_DIR_SUFFIX, LOG_STARTS, RECOVERY_POINTS, SegmentFile, base_of};
 use milena_types::Offset;
+use milena_world::DiskControl;
 
-use crate::disk::DiskControl;
-use crate::workload::{PlanPartition, RECREATED_TOPICS};
+use crate::plan::PlanPartition;
+use crate::plan::topics::RECREATED_TOPICS;
 
 /// The length of a batch before its records.
 const BATCH_HEADER: usize = 61;

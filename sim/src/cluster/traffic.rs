@@ -12,12 +12,10 @@ use milena_wire::messages::fetch_request::FetchRequest;
 use milena_wire::messages::vote_request::VoteRequest;
 use milena_wire::messages::vote_response::VoteResponse;
 use milena_wire::{ApiKey, frame};
+use milena_world::{Frame, Node, World};
 
-use crate::net::Frame;
-use crate::node::Node;
-use crate::oracle::{Ballot, Observation, OfVoter};
+use crate::observation::{Ballot, Observation, OfVoter};
 use crate::plan::{CONTROLLER_PORT, DATA};
-use crate::world::World;
 
 /// The mark of a node that has just granted a vote.
 pub(crate) const VOTE: &str = "a vote was granted";

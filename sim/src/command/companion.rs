@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use clap::Args;
+use milena_world::{Data, Options, World, run_with};
 use tracing::Level;
 
-use crate::campaign::keep_logs;
-use crate::registry::Counts;
-use crate::{Data, Options, World, run_with};
+use crate::companion::Counts;
+use crate::logs::keep_logs;
 
 /// The kinds of events that `--log` prints beside the logs.
 const SHOWN: [&str; 8] = ["boot", "kill", "power-loss", "pause", "resume", "reset-both", "link", "op"];

@@ -22,7 +22,7 @@ use std::process::{Command as Process, ExitCode};
 
 use clap::{Parser, Subcommand};
 
-use crate::{connect, registry, security, streams};
+use crate::companion::{connect, registry, security, streams};
 
 const EXAMPLES: &str = "\
 Examples:

@@ -10,7 +10,7 @@ use serde_json::json;
 
 use super::output::ProgressBar;
 use super::{Problem, jobs, root};
-use crate::campaign::museum::{
+use crate::museum::{
     PAGE, PlantedBug, Progress, RANGES, Record, changed_files, check, explore, find, measure,
     measure_families, page, planted_bugs, shrunk_file, simulator, sources,
 };

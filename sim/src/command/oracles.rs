@@ -5,8 +5,9 @@ use std::fs;
 use clap::Args;
 
 use super::{Problem, root};
-use crate::campaign::museum;
-use crate::oracle::{rules, table};
+use crate::guarantees::page;
+use crate::museum;
+use crate::oracle::rules;
 
 /// List the checks of every run.
 #[derive(Args)]
@@ -29,7 +30,7 @@ pub(super) fn oracles(options: &Oracles) -> Result<bool, Problem> {
     let root = root();
     let bugs = museum::planted_bugs(&root, &[])?;
     let mut good = true;
-    for (file, page) in [(table::PAGE, table::page(&root)?), (museum::PAGE, museum::page(&root, &bugs))] {
+    for (file, page) in [(page::PAGE, page::page(&root)?), (museum::PAGE, museum::page(&root, &bugs))] {
         if options.write {
             fs::write(root.join(file), page)?;
             continue;

@@ -8,8 +8,10 @@ use clap::Args;
 use tracing::Level;
 
 use super::{Problem, commit};
-use crate::campaign::{self, How, Outcome, Report, execute};
-use crate::plan::{Plan, draw_nodes};
+use crate::campaign::{self, Report};
+use crate::draw::draw_nodes;
+use crate::plan::Plan;
+use crate::run::{How, Outcome, execute};
 use crate::view::{About, Filter, LINE_HEADER, Layer, LogLevels, View, browser, line, page, picture, step};
 
 const EXAMPLES: &str = "\

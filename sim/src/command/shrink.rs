@@ -9,7 +9,7 @@ use serde_json::json;
 use super::output::ProgressBar;
 use super::{Problem, commit, jobs};
 use crate::campaign::{DOUBLE_RUN, Pool};
-use crate::plan::SavedPlan;
+use crate::plan_file::SavedPlan;
 use crate::shrink::{Limits, Shrunk, shrink as shrink_plan};
 
 /// Make a failing plan small

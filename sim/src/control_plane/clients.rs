@@ -12,11 +12,10 @@ use milena_wire::messages::create_topics_request::{CreatableTopic, CreateTopicsR
 use milena_wire::messages::delete_topics_request::{DeleteTopicState, DeleteTopicsRequest};
 use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
 use milena_wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
+use milena_world::{Random, Salt, World};
 
 use super::known_state::{Fate, KnownState};
 use super::nodes::{Nodes, PORT};
-use crate::entropy::Salt;
-use crate::world::{Random, World};
 
 /// The time limit of a connection and of a request.
 const TIMEOUT: Duration = Duration::from_secs(20);

@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
+use milena_world::{Random, Salt};
+
 use super::known_state::KnownState;
 use super::nodes::Nodes;
-use crate::entropy::Salt;
-use crate::fault::quorum_timing::MOMENTS;
-use crate::world::Random;
+use crate::fault::process::quorum_timing::MOMENTS;
 
 /// The longest time between two faults.
 const PAUSE_MAX: Duration = Duration::from_secs(3);
@@ -133,6 +133,6 @@ fn slow(nodes: &Nodes, random: &Random, victim: u16, duration: Duration) {
     set(latency_ns);
     nodes.later(async move {
         world.sleep(duration).await;
-        set(crate::Link::default().latency_ns);
+        set(milena_world::Link::default().latency_ns);
     });
 }

@@ -1,27 +1,22 @@
 //! The control plane of several nodes under faults: the leader of the metadata quorum, the content of the metadata
 //! log, and the topics and producer ids that clients are told about. A seed draws roles, faults and requests during
-//! the run. No records are written; that is tested by plans of several nodes (`campaign`).
+//! the run. No records are written; that is tested by plans of several nodes (`run`).
 
 mod clients;
 pub(crate) mod faults;
 mod known_state;
-mod metadata_reader;
 pub(crate) mod nodes;
 mod oracles;
-mod partition_changes;
-mod traffic;
 mod voter_changes;
 
 use std::time::Duration;
 
-use known_state::KnownState;
-pub(crate) use metadata_reader::MetadataReader as Agreement;
-use metadata_reader::MetadataReader;
-use nodes::{Nodes, Shape};
-pub(crate) use traffic::{Traffic, VOTE};
+use milena_world::{Options, RunResult, World, run_with};
 
-use crate::run::{Options, RunResult, run_with};
-use crate::world::World;
+use crate::cluster::MetadataReader;
+
+use known_state::KnownState;
+use nodes::{Nodes, Shape};
 
 /// The time limit of a run in virtual time.
 const LIMIT: Duration = Duration::from_secs(900);
@@ -91,11 +86,11 @@ pub async fn run_phases(world: World, controllers: u16) -> Counts {
     }
     let mut clients: Vec<_> = (0..CLIENTS).map(|client| clients::begin(&nodes, &known, client)).collect();
     // every other seed keeps its voters, and with them a majority more often
-    if world.random(crate::Salt::Workload).below(2) == 0 {
+    if world.random(milena_world::Salt::Workload).below(2) == 0 {
         clients.push(voter_changes::begin(&nodes, &known, controllers, TIMEOUT));
     }
     faults::aim(&nodes, &known);
-    let span = world.random(crate::Salt::Faults).span(FAULT_PHASE.0, FAULT_PHASE.1);
+    let span = world.random(milena_world::Salt::Faults).span(FAULT_PHASE.0, FAULT_PHASE.1);
     let faults = faults::inject_faults(&nodes, span).await;
     known.end();
     nodes.heal();
@@ -109,5 +104,7 @@ pub async fn run_phases(world: World, controllers: u16) -> Counts {
         );
     }
     clients::check_brokers(&nodes, &known, TIMEOUT).await;
-    Counts { faults, ..metadata_reader.counts(known.counts()) }
+
+    let read = metadata_reader.counts();
+    Counts { faults, terms: read.terms, snapshots: read.snapshots, compared: read.compared, ..known.counts() }
 }

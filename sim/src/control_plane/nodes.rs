@@ -10,14 +10,11 @@ use milena_node::{Format, Formatting, InitialController};
 use milena_runtime::sync::Notify;
 use milena_runtime::{Runtime, select};
 use milena_types::{NodeId, Offset, Uuid};
+use milena_world::{Node, Salt, World, start};
 
-use super::metadata_reader::MetadataReader;
 use super::oracles::Oracles;
-use super::traffic::Traffic;
-use crate::entropy::Salt;
-use crate::node::{Node, start};
+use crate::cluster::{MetadataReader, Traffic};
 use crate::plan::CONTROLLER_PORT;
-use crate::world::World;
 
 /// The cluster's id.
 const CLUSTER: &str = "milena-several-nodes-1";

@@ -2,8 +2,10 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use crate::oracle::{Observation, Oracle, Rule, of_metadata};
-use crate::world::World;
+use milena_world::World;
+
+use crate::observation::Observation;
+use crate::oracle::{Oracle, Rule, of_metadata};
 
 type List = Vec<(Rule, Box<dyn Oracle>)>;
 

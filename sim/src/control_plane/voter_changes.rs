@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use milena_client::{Client, ClientConfig, HostPort};
 use milena_runtime::Task;
+use milena_world::Salt;
 
 use super::known_state::KnownState;
 use super::nodes::{Nodes, PORT};
-use crate::entropy::Salt;
 use crate::workload::VoterOperator;
 
 /// The time limit of a request.

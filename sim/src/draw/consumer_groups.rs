@@ -1,17 +1,10 @@
 //! Moves the groups of a seed to the consumer protocol (KIP-848): all their members, or some, so that groups migrate in
 //! both directions as members come and go.
 
-use super::{Args, Plan};
-use crate::entropy::{Salt, Stream};
-use crate::workload::{Act, GROUP_MEMBER, HEARTBEATS, MemberPlan};
+use milena_world::{Salt, Stream};
 
-impl Plan {
-    /// Whether it has members of both protocols.
-    pub(crate) fn mixes_protocols(&self) -> bool {
-        let members = || self.acts.iter().filter_map(MemberPlan::of);
-        members().any(|member| member.is_classic()) && members().any(|member| !member.is_classic())
-    }
-}
+use crate::plan::act::{GROUP_MEMBER, HEARTBEATS};
+use crate::plan::{Act, Args, Plan};
 
 /// Changes a plan with classic groups.
 pub(super) fn use_consumer_protocol(plan: &mut Plan) {

@@ -2,11 +2,12 @@
 //! without being members, and the settings of group coordinators. All of it has one random stream and is added to a
 //! complete plan, so that seeds without groups stay as they are.
 
+use milena_world::{Ratio, Salt, Stream};
+
 use super::consumer_groups::use_consumer_protocol;
-use super::{Args, Plan};
-use crate::entropy::{Ratio, Salt, Stream};
-use crate::fault::{DataLoss, Fault};
-use crate::workload::{Act, COMMIT_OFFSETS, COMPACT_GROUPS, DISTURB_MEMBER, GROUP_MEMBER, HEARTBEATS};
+use crate::plan::act::{COMMIT_OFFSETS, COMPACT_GROUPS, DISTURB_MEMBER, GROUP_MEMBER};
+use crate::plan::groups::{EXPIRY_JUMP_MS, PARTITIONS, REPLICAS, RETENTION};
+use crate::plan::{Act, Args, DataLoss, Fault, Plan};
 
 /// How many seeds have classic groups.
 const GROUPS: Ratio = Ratio::new(1, 4);
@@ -18,54 +19,6 @@ const MEMBERS_MAX: u64 = 3;
 const LIVES_MAX: u64 = 3;
 /// The most partitions of the topic of group coordinators.
 const PARTITIONS_MAX: u64 = 3;
-/// How far wall clocks jump in a seed whose offsets expire. It is more than `offsets.retention.minutes=1`.
-pub(crate) const EXPIRY_JUMP_MS: i64 = 90_000;
-
-/// The properties that plans with groups need, unless their knobs have them. Kafka's shortest session lasts as long as
-/// a whole run.
-const DEFAULTS: [(&str, &str); 2] =
-    [("group.min.session.timeout.ms", "100"), ("group.initial.rebalance.delay.ms", "0")];
-/// The number of partitions of the topic of group coordinators.
-const PARTITIONS: &str = "offsets.topic.num.partitions";
-/// Its default. Kafka's is 50, which takes long to simulate.
-const PARTITIONS_DEFAULT: u16 = 2;
-/// How long offsets are kept without members. Nothing expires with Kafka's default of a week.
-const RETENTION: &str = "offsets.retention.minutes";
-
-/// The replication factor of the topic of group coordinators.
-const REPLICAS: &str = "offsets.topic.replication.factor";
-
-impl Plan {
-    /// Whether clients use group coordinators.
-    pub(crate) fn has_groups(&self) -> bool {
-        self.acts
-            .iter()
-            .any(|act| act.kind == GROUP_MEMBER || act.kind == COMMIT_OFFSETS || act.kind == HEARTBEATS)
-    }
-
-    /// Whether the offsets of groups without members expire during the run.
-    pub(crate) fn offsets_expire(&self) -> bool {
-        self.knobs.iter().any(|knobs| knobs.find::<u64>(RETENTION).is_ok_and(|found| found.is_some()))
-    }
-
-    /// The number of partitions of the topic of group coordinators; 0 without groups.
-    pub(crate) fn group_partition_count(&self) -> u16 {
-        let of_first = self.knobs.first().and_then(|knobs| knobs.find(PARTITIONS).ok().flatten());
-        if self.has_groups() { of_first.unwrap_or(PARTITIONS_DEFAULT) } else { 0 }
-    }
-
-    /// The properties for group coordinators that `knobs` leaves open.
-    pub(super) fn group_properties(&self, knobs: Option<&Args>) -> String {
-        if !self.has_groups() {
-            return String::new();
-        }
-        let (replicas, partitions) = (self.replicas().to_string(), PARTITIONS_DEFAULT.to_string());
-        let of_topic = [(REPLICAS, replicas.as_str()), (PARTITIONS, partitions.as_str())];
-        let all = DEFAULTS.into_iter().chain(of_topic);
-        let is_open = |key: &str| knobs.is_none_or(|knobs| knobs.iter().all(|(known, _)| known != key));
-        all.filter(|(key, _)| is_open(key)).map(|(key, value)| format!("{key}={value}\n")).collect()
-    }
-}
 
 /// Adds the groups of the plan's seed, if it has some.
 pub(super) fn with_groups(mut plan: Plan) -> Plan {
@@ -197,7 +150,7 @@ fn settings(plan: &mut Plan, random: &mut Stream) {
         let at_us = plan.safety_ms * pick(&[300, 500, 700, 900]);
         let jump = |node| {
             let args = Args::new().with("client", -1).with("ms", EXPIRY_JUMP_MS);
-            Fault { at_us, kind: "clock-jump".to_owned(), args }.on_node(node)
+            Fault::new(at_us, "clock-jump", args).on_node(node)
         };
         plan.faults.extend((0..plan.nodes).map(jump));
     }
@@ -213,8 +166,8 @@ fn settings(plan: &mut Plan, random: &mut Stream) {
 mod tests {
     use milena_config::{ServerConfig, parse_properties};
 
-    use super::super::draw_nodes;
     use super::*;
+    use crate::draw::draw_nodes;
 
     #[test]
     fn only_plans_with_groups_have_their_settings() {

@@ -2,8 +2,9 @@
 //! fetches without a pause at the end of a partition that is written. So something happens between any two reads of the
 //! same state (KAFKA-9807).
 
-use super::{Plan, Reader, ReaderKind};
-use crate::entropy::{Ratio, Salt, Stream};
+use milena_world::{Ratio, Salt, Stream};
+
+use crate::plan::{Plan, Reader, ReaderKind};
 
 /// How many seeds are such.
 const INTERLEAVED: Ratio = Ratio::new(1, 20);

@@ -1,16 +1,24 @@
 //! Draws a plan from a seed by swarm testing: first which fault families it has, about half of them, then how
 //! strong each is. Bugs hide if every fault is always present, and also if all are weak.
 
-use super::groups::with_groups;
-use super::interleaving::with_interleaving;
-use super::outages::{OUTAGES_MS, has_long_outages, with_long_outages};
-use super::spread::spread;
-use super::transactions::with_transactions;
-use super::{Args, Codec, Last, Made, Mode, Plan, Producer, Reader, ReaderKind, Topic};
-use crate::entropy::{Ratio, Salt, Stream};
-use crate::fault::{Chance, FAMILIES, Fault, FaultSchedule, replaced_disk, rot_vouched};
-use crate::net::WINDOW;
-use crate::workload::{Act, OPERATIONS, Work};
+mod consumer_groups;
+mod groups;
+mod interleaving;
+mod outages;
+mod spread;
+mod transactions;
+
+use milena_world::{Ratio, Salt, Stream, WINDOW};
+
+use crate::fault::disk::{replaced_disk, rot_vouched};
+use crate::fault::{Chance, FAMILIES, FaultSchedule};
+use crate::plan::{Act, Args, Codec, Fault, Last, Made, Mode, Plan, Producer, Reader, ReaderKind, Topic};
+use crate::workload::{OPERATIONS, Work};
+use groups::with_groups;
+use interleaving::with_interleaving;
+use outages::{OUTAGES_MS, has_long_outages, with_long_outages};
+use spread::spread;
+use transactions::with_transactions;
 
 /// The most partitions that a topic has.
 const PARTITIONS_MAX: u64 = 3;

@@ -1,10 +1,10 @@
 //! Seeds of several nodes whose only faults are long outages, each of one node or one link. Other faults follow each other
 //! so closely that they explain most stalls; here the rest of the cluster must go on for many seconds.
 
-use super::{Args, Mode, Plan};
-use crate::entropy::{Ratio, Salt, Stream};
-use crate::fault::Fault;
-use crate::workload::{REASSIGN, VOTERS};
+use milena_world::{Ratio, Salt, Stream};
+
+use crate::plan::act::{REASSIGN, VOTERS};
+use crate::plan::{Args, Fault, Mode, Plan};
 
 /// How many seeds of several nodes are such.
 const LONG_OUTAGES: Ratio = Ratio::new(1, 10);
@@ -55,5 +55,5 @@ fn outage(random: &mut Stream, from_us: u64, nodes: u16) -> Fault {
         6 => ("node-cut", cut(node, random.below(3))),
         _ => ("node-cut", cut(other, random.below(3))),
     };
-    Fault { at_us, kind: kind.to_owned(), args }.on_node(node as u16)
+    Fault::new(at_us, kind, args).on_node(node as u16)
 }

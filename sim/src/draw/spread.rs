@@ -1,10 +1,11 @@
 //! Turns a plan that was drawn for one node into one for several: decides which node each fault affects, and leaves
 //! out what is not promised or possible with several nodes.
 
-use super::{Args, Made, Plan};
-use crate::entropy::{Ratio, Salt, Stream};
-use crate::fault::{DataLoss, Fault, rot_vouched};
-use crate::workload::{REASSIGN, VOTERS};
+use milena_world::{Ratio, Salt, Stream};
+
+use crate::fault::disk::rot_vouched;
+use crate::plan::act::{REASSIGN, VOTERS};
+use crate::plan::{Args, DataLoss, Fault, Made, Plan};
 
 /// Faults that sometimes affect all nodes at once.
 const TOGETHER: [&str; 3] = ["kill", "power", "stop"];
@@ -109,8 +110,8 @@ fn assign(fault: Fault, nodes: u16, only: Option<u16>, random: &mut Stream) -> V
 mod tests {
     use milena_config::{ServerConfig, parse_properties};
 
-    use super::super::draw_nodes;
     use super::*;
+    use crate::draw::draw_nodes;
 
     #[test]
     fn every_node_has_faults_and_plans_are_valid() {

@@ -1,58 +1,16 @@
 //! The transactions of a seed: the lives of their producers, and the settings of coordinators. All of it has one random
 //! stream and is added to a complete plan, so that other seeds stay as they are.
 
-use std::time::Duration;
+use milena_world::{Ratio, Salt, Stream};
 
-use super::{Args, Plan};
-use crate::entropy::{Ratio, Salt, Stream};
-use crate::workload::transaction::{LAST_TIMEOUT, PARTITIONS, PRODUCER, REQUESTS, RESEND, SETUP, STATE};
-use crate::workload::{Act, GROUPS, PlanPartition, Work};
+use crate::plan::transactions::{PRODUCER, REQUESTS, RESEND, SETUP};
+use crate::plan::{Act, Args, Plan};
+use crate::workload::Work;
 
 /// How many of the seeds without consumer groups have transactions. With both, a run would take too long.
 const TRANSACTIONS: Ratio = Ratio::new(1, 4);
 /// The most processes with one transactional id.
 const LIVES_MAX: u64 = 4;
-/// The number of partitions of each coordinator's topic. Kafka's 50 take long to simulate.
-const STATE_PARTITIONS: u16 = 2;
-
-impl Plan {
-    /// Whether the topics for transactions are created, and checked at the end.
-    pub(crate) fn has_transactions(&self) -> bool {
-        self.acts.iter().any(|act| act.kind == SETUP)
-    }
-
-    /// The longest timeout of a transaction, including those of the final checks.
-    pub(crate) fn transaction_timeout(&self) -> Duration {
-        let timeouts = self.acts.iter().filter_map(|act| act.args.get("timeout_ms").ok());
-        timeouts.map(Duration::from_millis).fold(LAST_TIMEOUT, Duration::max)
-    }
-
-    /// The partitions that transactions need, with those of coordinators.
-    pub(crate) fn transaction_partitions(&self) -> impl Iterator<Item = PlanPartition> + use<> {
-        let of = |topic| (0..STATE_PARTITIONS).map(move |partition| PlanPartition { topic, partition });
-        let all = PARTITIONS.into_iter().chain(of(STATE)).chain(of(GROUPS));
-        self.has_transactions().then_some(all).into_iter().flatten()
-    }
-
-    /// Adds the properties that transactions need, unless `text` has them.
-    pub(super) fn with_transaction_properties(&self, mut text: String) -> String {
-        let needed = [
-            ("transaction.state.log.num.partitions", STATE_PARTITIONS),
-            ("transaction.state.log.replication.factor", self.replicas()),
-            ("transaction.state.log.min.isr", self.min_insync_replicas()),
-            ("offsets.topic.num.partitions", STATE_PARTITIONS),
-            ("offsets.topic.replication.factor", self.replicas()),
-            ("group.min.session.timeout.ms", 100),
-            ("group.initial.rebalance.delay.ms", 0),
-        ];
-        for (key, value) in needed.into_iter().filter(|_| self.has_transactions()) {
-            if !text.contains(&format!("\n{key}=")) {
-                text.push_str(&format!("{key}={value}\n"));
-            }
-        }
-        text
-    }
-}
 
 /// Adds the transactions of the plan's seed, if it has some.
 pub(super) fn with_transactions(mut plan: Plan) -> Plan {

@@ -1,9 +1,10 @@
 //! Clock faults of nodes and clients: the wall clock jumps, or both clocks run fast or slow.
 
-use super::{Chance, DataLoss, Family, Kind};
-use crate::campaign::Cluster;
-use crate::node::Node;
-use crate::plan::Args;
+use milena_world::Node;
+
+use super::{Chance, Family, Kind};
+use crate::cluster::Cluster;
+use crate::plan::{Args, DataLoss};
 
 /// The machine of client `client`; -1 is the node.
 fn machine(cluster: &Cluster, args: &Args) -> Node {
@@ -70,7 +71,9 @@ pub(super) const FAMILY: Family = Family {
             act: |cluster, args| {
                 Box::pin(async move {
                     let node = machine(&cluster, &args);
-                    node.set_drift(args.number("ppm").clamp(-crate::DRIFT_PPM_MAX, crate::DRIFT_PPM_MAX));
+                    node.set_drift(
+                        args.number("ppm").clamp(-milena_world::DRIFT_PPM_MAX, milena_world::DRIFT_PPM_MAX),
+                    );
                     cluster.world.sleep(args.span("us")).await;
                     node.set_drift(0);
                 })

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{DataLoss, Fault};
+use crate::plan::{DataLoss, Fault};
 
 /// The longest time until a sender retransmits what a blocked link held back, with some round trips.
 pub(crate) const RETRANSMISSION: Duration = Duration::from_secs(2);

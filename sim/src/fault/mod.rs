@@ -2,51 +2,20 @@
 //! and implements them. A fault ends by itself, and everything is repaired at the end of the fault phase. Faults
 //! must not depend on the state of the system under test, except that some wait for the moment at which they strike.
 
-mod accept;
-mod broken_client;
 mod clock;
-mod cut;
-mod damage;
-mod disk;
-mod disk_error;
-mod failed_sync;
-mod file_kind;
-mod full_disk;
-mod hang_power;
-mod hold;
+pub(crate) mod disk;
 pub(crate) mod impact;
-mod kill;
-mod late_isr_change;
-pub(crate) mod long_outage;
-mod lying_sync;
-mod misdirect;
-mod node_links;
-mod one_file;
-mod pause;
-mod power;
-pub(crate) mod quorum_timing;
-pub(crate) mod replaced_disk;
-mod reset;
-mod rot;
-pub(crate) mod rot_vouched;
+mod network;
+pub(crate) mod process;
 mod schedule;
-mod short_reads;
-mod slow_disk;
-mod slow_network;
-mod stop;
-mod stop_power;
-mod successive_failures;
-mod swizzle;
-mod unmounted_disk;
 
-pub use damage::{Damage, DamagedNodes, DataLoss, Exceeded, Redundancy};
 pub use schedule::FaultSchedule;
 
 use milena_runtime::BoxFuture;
 
-use crate::campaign::Cluster;
-use crate::plan::{Args, Plan, PlanError};
-use crate::workload::VOTERS;
+use crate::cluster::Cluster;
+use crate::plan::fault::{DISK, Harm, NODE};
+use crate::plan::{Args, DataLoss, Fault, PlanError};
 
 /// A family of faults. A seed uses all of it or nothing.
 pub struct Family {
@@ -98,100 +67,54 @@ pub struct Kind {
 /// Performs a fault and returns when it is over.
 pub type Act = fn(Cluster, Args) -> BoxFuture<'static, ()>;
 
-/// The families in these modules.
-macro_rules! families {
-    ($($module:ident,)+) => {
-        /// Every family. To add one, write its file and add it here and to the modules above.
-        pub const FAMILIES: &[&Family] = &[$(&$module::FAMILY,)+];
-    };
-}
-
-families! {
-    kill,
-    power,
-    stop,
-    pause,
-    cut,
-    reset,
-    slow_network,
-    accept,
-    disk_error,
-    failed_sync,
-    short_reads,
-    full_disk,
-    slow_disk,
-    clock,
-    rot,
-    rot_vouched,
-    stop_power,
-    hang_power,
-    one_file,
-    hold,
-    swizzle,
-    broken_client,
-    misdirect,
-    lying_sync,
-    replaced_disk,
-    unmounted_disk,
-    node_links,
-    long_outage,
-    successive_failures,
-    quorum_timing,
-    late_isr_change,
-}
-
-/// Faults after which the node is gone or still reachable by the others, so that none of its heartbeats is lost.
-const NEVER_SILENT: [&str; 14] = [
-    "absent",
-    "kill",
-    "power",
-    "stop",
-    "cut",
-    "swizzle",
-    "reset",
-    "slow-network",
-    "hold",
-    "outcast",
-    "clock-jump",
-    "short-reads",
-    "failed-sync",
-    "evict",
+/// Every family. To add one, write its file and add it here and to its folder's `mod.rs`.
+pub const FAMILIES: &[&Family] = &[
+    &process::kill::FAMILY,
+    &process::power::FAMILY,
+    &process::stop::FAMILY,
+    &process::pause::FAMILY,
+    &network::cut::FAMILY,
+    &network::reset::FAMILY,
+    &network::slow_network::FAMILY,
+    &network::accept::FAMILY,
+    &disk::disk_error::FAMILY,
+    &disk::failed_sync::FAMILY,
+    &disk::short_reads::FAMILY,
+    &disk::full_disk::FAMILY,
+    &disk::slow_disk::FAMILY,
+    &clock::FAMILY,
+    &disk::rot::FAMILY,
+    &disk::rot_vouched::FAMILY,
+    &process::stop_power::FAMILY,
+    &process::hang_power::FAMILY,
+    &disk::one_file::FAMILY,
+    &network::hold::FAMILY,
+    &network::swizzle::FAMILY,
+    &network::broken_client::FAMILY,
+    &disk::misdirect::FAMILY,
+    &disk::lying_sync::FAMILY,
+    &disk::replaced_disk::FAMILY,
+    &disk::unmounted_disk::FAMILY,
+    &network::node_links::FAMILY,
+    &process::long_outage::FAMILY,
+    &process::successive_failures::FAMILY,
+    &process::quorum_timing::FAMILY,
+    &network::late_isr_change::FAMILY,
 ];
-
-/// A fault of a plan.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Fault {
-    /// When it begins, in microseconds of virtual time.
-    pub at_us: u64,
-    /// The kind.
-    pub kind: String,
-    /// The arguments.
-    pub args: Args,
-}
-
-/// The argument with the number of the node, from 0; the first if it is missing.
-const NODE: &str = "node";
-/// The argument with the number of the disk.
-const DISK: &str = "disk";
 
 fn kind(name: &str) -> Option<&'static Kind> {
     FAMILIES.iter().flat_map(|family| family.kinds).find(|kind| kind.name == name)
 }
 
 impl Fault {
-    /// The data that it may destroy.
-    pub fn data_loss(&self) -> DataLoss {
-        kind(&self.kind).map_or(DataLoss::Nothing, |kind| kind.data_loss)
-    }
-
-    /// Whether the node may need a restart after the repair.
-    pub fn needs_restart(&self) -> bool {
-        kind(&self.kind).is_some_and(|kind| kind.needs_restart)
-    }
-
-    /// Whether it affects a disk.
-    pub fn affects_disk(&self) -> bool {
-        kind(&self.kind).is_some_and(|kind| kind.affects_disk)
+    /// A fault of the kind `name`.
+    ///
+    /// # Panics
+    /// If no family has such a kind.
+    pub fn new(at_us: u64, name: &str, args: Args) -> Fault {
+        let &Kind { data_loss, needs_restart, affects_disk, .. } =
+            kind(name).unwrap_or_else(|| panic!("no fault is called `{name}`"));
+        Fault { at_us, kind: name.to_owned(), args, harm: Harm { data_loss, needs_restart, affects_disk } }
     }
 
     /// Performs the fault on `cluster` and returns when it is over.
@@ -200,37 +123,10 @@ impl Fault {
         (kind.act)(cluster.at_disk(self.node(), self.disk()), self.args.clone())
     }
 
-    /// The node that it affects, or whose link to a client it affects.
-    pub fn node(&self) -> u16 {
-        self.args.find(NODE).ok().flatten().unwrap_or(0)
-    }
-
-    /// Whether it has an argument for the node.
-    pub(crate) fn has_node(&self) -> bool {
-        matches!(self.args.find::<u16>(NODE), Ok(Some(_)))
-    }
-
-    /// The same fault of another node.
-    #[must_use]
-    pub(crate) fn on_node(self, node: u16) -> Fault {
-        let args = self.args.without(NODE);
-        Fault { args: if node > 0 { args.with(NODE, node) } else { args }, ..self }
-    }
-
-    /// Whether the node may go on without being heard, so that another node leads in its place.
-    fn may_be_silent(&self) -> bool {
-        !NEVER_SILENT.contains(&self.kind.as_str())
-    }
-
     /// Whether it affects links between nodes, or needs other nodes to recover from it.
     pub(crate) fn is_between_nodes(&self) -> bool {
         let mut between = FAMILIES.iter().filter(|family| matches!(family.chance, Chance::Between));
         between.any(|family| family.kinds.iter().any(|kind| kind.name == self.kind))
-    }
-
-    /// The disk of the node that it affects, if any.
-    pub fn disk(&self) -> u16 {
-        self.args.find(DISK).ok().flatten().unwrap_or(0)
     }
 
     /// Whether it is possible with this number of nodes. Without its first disk, which has the metadata log, a node
@@ -238,15 +134,8 @@ impl Fault {
     /// unless its new disk makes it another voter (KIP-853), which a static list of voters cannot express.
     pub(crate) fn is_possible(&self, nodes: u16) -> bool {
         let needs_the_rest =
-            self.kind == unmounted_disk::NAME || (nodes > 1 && self.kind == replaced_disk::NAME);
+            self.kind == disk::unmounted_disk::NAME || (nodes > 1 && self.kind == disk::replaced_disk::NAME);
         !needs_the_rest || self.disk() > 0
-    }
-
-    /// The same fault of another disk. A fault that affects no disk stays as it is.
-    #[must_use]
-    pub(crate) fn on_disk(self, disk: u16) -> Fault {
-        let strikes = kind(&self.kind).is_some_and(|kind| kind.affects_disk);
-        if strikes && disk > 0 { Fault { args: self.args.with(DISK, disk), ..self } } else { self }
     }
 
     pub(crate) fn from_args(mut args: Args) -> Result<Fault, PlanError> {
@@ -261,18 +150,7 @@ impl Fault {
             own = own.without(DISK);
         }
         own.check(kind.numbers, kind.words)?;
-        Ok(Fault { at_us, kind: name, args })
-    }
-}
-
-impl Plan {
-    /// Whether a former leader may go on answering clients that have not heard of the new one, with old but true
-    /// data.
-    pub fn may_have_two_leaders(&self) -> bool {
-        // a controller that is removed while it leads looks for its successor only after an election timeout, and a
-        // short session of its broker expires before that
-        let removes_voters = self.acts.iter().any(|act| act.kind == VOTERS);
-        self.nodes > 1 && (removes_voters || self.faults.iter().any(Fault::may_be_silent))
+        Ok(Fault::new(at_us, &name, args))
     }
 }
 
@@ -292,6 +170,8 @@ impl Args {
 mod tests {
     use super::*;
     use crate::campaign::Settings;
+    use crate::plan::Plan;
+    use crate::plan::fault::NEVER_SILENT;
 
     #[test]
     fn names_of_families_and_kinds_are_unique() {

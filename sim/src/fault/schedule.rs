@@ -1,8 +1,8 @@
 //! Draws the moments, spans and machines of a seed's faults.
 
-use super::Fault;
-use crate::entropy::Stream;
-use crate::plan::Args;
+use milena_world::Stream;
+
+use crate::plan::{Args, Fault};
 
 /// About how long a start takes.
 const START_US: u64 = 40_000;
@@ -26,7 +26,7 @@ pub struct FaultSchedule<'a> {
 impl FaultSchedule<'_> {
     /// Adds a fault.
     pub fn add(&mut self, at_us: u64, kind: &str, args: Args) {
-        self.faults.push(Fault { at_us: at_us.min(self.duration_us), kind: kind.to_owned(), args });
+        self.faults.push(Fault::new(at_us.min(self.duration_us), kind, args));
     }
 
     /// How often something happens, at least once.

@@ -7,10 +7,11 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
 
-use super::guarantees::{CheckedBy, GUARANTEES};
-use super::{ORACLES, Registered};
-use crate::campaign::museum;
-use crate::fault::{Chance, Damage, FAMILIES};
+use super::{CheckedBy, GUARANTEES};
+use crate::fault::{Chance, FAMILIES};
+use crate::museum;
+use crate::oracle::{ORACLES, Registered};
+use crate::plan::Damage;
 use crate::workload::OPERATIONS;
 
 /// The page, under the repository.

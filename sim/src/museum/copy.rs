@@ -7,8 +7,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use milena_world::digest;
+
 use super::{PlantedBug, git};
-use crate::trace::digest;
 
 /// Where planted bugs are built, under cargo's target directory. It stays from one bug to the next, so that only the
 /// changed crates and those above them are built again.

@@ -22,7 +22,7 @@ pub use patch::Patch;
 pub use record::{RANGES, Record, shrunk_file};
 pub use table::{PAGE, page};
 
-use super::Settings;
+use crate::campaign::Settings;
 
 /// Where planted bugs are, under the repository.
 const FOLDER: &str = "scenarios/museum";
@@ -130,8 +130,8 @@ pub fn sources(root: &Path) -> Result<String, String> {
         "Cargo.toml",
         "Cargo.lock",
         // these files change no run
-        ":(exclude)sim/src/oracle/table.rs",
-        ":(exclude)sim/src/campaign/museum",
+        ":(exclude)sim/src/guarantees/page.rs",
+        ":(exclude)sim/src/museum",
         ":(exclude)sim/src/command",
     ];
     let ask = |what: &[&str]| git(root, what.iter().chain(&SOURCES).map(OsStr::new));

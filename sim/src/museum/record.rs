@@ -4,10 +4,10 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use milena_world::digest;
 use serde::{Deserialize, Serialize};
 
 use super::{FOLDER, PlantedBug};
-use crate::trace::digest;
 
 /// In how many ranges of seeds a bug is searched.
 pub const RANGES: u64 = 20;

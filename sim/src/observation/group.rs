@@ -5,8 +5,8 @@ use std::fmt;
 
 use milena_types::Offset;
 
-use super::OfHeartbeats;
-use crate::workload::{PlanPartition, RecordId};
+use super::RecordId;
+use crate::plan::PlanPartition;
 
 /// A process of a member of a group.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -115,6 +115,35 @@ pub enum OfGroup {
 /// A short text for each partition.
 fn list(partitions: &[PlanPartition]) -> String {
     partitions.iter().map(|tp| format!(" {tp}")).collect()
+}
+
+/// What the members of the operation `heartbeats` see. Partitions are those of the first topic.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[allow(missing_docs, reason = "the variants describe their fields")]
+pub enum OfHeartbeats {
+    /// A heartbeat that was sent at the time `asked` has succeeded. The member now has this epoch and these partitions.
+    Answered { member: String, asked: u64, epoch: i32, owned: BTreeSet<i32> },
+    /// The member owns only these partitions from now on.
+    Revoked { member: String, owned: BTreeSet<i32> },
+    /// A heartbeat got no response, and may arrive after later ones.
+    Unanswered { member: String },
+    /// The coordinator does not accept the member's epoch.
+    Fenced { member: String },
+    /// The member has committed for a revoked partition with the epoch from before the revocation.
+    LateCommit { member: String, partition: i32, is_accepted: bool },
+    /// The group according to its coordinator. It is at rest if it is stable or empty.
+    Described { is_at_rest: bool, epoch: i32, assignment_epoch: i32, members: Vec<DescribedMember> },
+}
+
+/// A member according to its coordinator.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct DescribedMember {
+    /// Its epoch.
+    pub epoch: i32,
+    /// Its partitions, with those that it must revoke.
+    pub owned: BTreeSet<i32>,
+    /// Its part of the target assignment.
+    pub target: BTreeSet<i32>,
 }
 
 impl fmt::Display for OfMember {

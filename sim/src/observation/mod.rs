@@ -1,5 +1,11 @@
 //! Observations: what clients and audits report to oracles. Values only.
 
+mod group;
+mod payload;
+mod stall;
+mod transaction;
+mod voter;
+
 use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
@@ -9,10 +15,16 @@ use milena_types::{
     ErrorCode, LeaderEpoch, NodeId, Offset, PartitionEpoch, ProducerEpoch, ProducerId, Sequence, Timestamp,
     TopicId,
 };
+use milena_world::{digest_of, mix};
 
-use super::{MemberId, OfGroup, OfMember, OfRegister, OfTransaction, OfVoter, Stall};
-use crate::trace::{digest_of, mix};
-use crate::workload::{COMPACTED, Payload, PlanPartition, RecordId};
+use crate::plan::PlanPartition;
+use crate::plan::topics::COMPACTED;
+
+pub use group::{DescribedMember, GroupState, MemberId, OfGroup, OfHeartbeats, OfMember, OfRegister};
+pub use payload::{Payload, RecordId};
+pub use stall::{Awaited, Stall};
+pub use transaction::{CommittedRead, OfTransaction};
+pub use voter::{Ballot, OfVoter};
 
 /// A record as a consumer got it.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -4,9 +4,9 @@
 use std::fmt;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use milena_world::digest;
 
-use super::PlanPartition;
-use crate::trace::digest;
+use crate::plan::PlanPartition;
 
 const MAGIC: u32 = 0x6d69_6c65;
 const HEADER: usize = 4 + 2 + 8 + 2 + 2;

@@ -5,7 +5,7 @@ use std::fmt;
 
 use milena_types::Offset;
 
-use crate::workload::PlanPartition;
+use crate::plan::PlanPartition;
 
 /// The answer to a fetch with `read_committed`.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -74,7 +74,7 @@ pub enum OfTransaction {
 
 impl OfTransaction {
     /// The records that were read.
-    pub(super) fn records(&self) -> impl Iterator<Item = (PlanPartition, Offset, u64)> {
+    pub(crate) fn records(&self) -> impl Iterator<Item = (PlanPartition, Offset, u64)> {
         let reads: &[CommittedRead] = match self {
             OfTransaction::Read(read) => std::slice::from_ref(read),
             OfTransaction::End { reads, .. } => reads,
@@ -106,36 +106,5 @@ impl fmt::Display for OfTransaction {
                 write!(f, "read {} committed records of transactions", self.records().count())
             }
         }
-    }
-}
-
-/// Constructed histories for tests of oracles. A record's number is its offset.
-#[cfg(test)]
-pub(super) mod history {
-    pub(crate) use super::OfTransaction::Committing;
-    use super::*;
-    use crate::oracle::Observation;
-    pub(crate) use crate::oracle::history::TP;
-
-    pub(crate) fn sent(transaction: u64, record: u64) -> OfTransaction {
-        OfTransaction::Sent { transaction, record, tp: TP, key: None, source: None }
-    }
-
-    pub(crate) fn fetched(tp: PlanPartition, records: &[u64]) -> CommittedRead {
-        let records = records.iter().map(|record| (Offset(*record as i64), *record)).collect();
-        let next = Offset(100);
-        CommittedRead { tp, from: Offset::ZERO, next, stable: next, high_watermark: next, records }
-    }
-
-    pub(crate) fn read(records: &[u64]) -> OfTransaction {
-        OfTransaction::Read(fetched(TP, records))
-    }
-
-    pub(crate) fn end(records: &[u64]) -> OfTransaction {
-        OfTransaction::End { asked: u64::MAX, reads: vec![fetched(TP, records)] }
-    }
-
-    pub(crate) fn fires(history: impl IntoIterator<Item = OfTransaction>) -> Vec<&'static str> {
-        crate::oracle::history::fires(&history.into_iter().map(Observation::Transaction).collect::<Vec<_>>())
     }
 }

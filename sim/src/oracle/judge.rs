@@ -4,11 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use super::{ORACLES, Observation, Oracle, Rot, Rule, Stall};
-use crate::fault::Damage;
-use crate::node::Node;
-use crate::plan::Plan;
-use crate::world::World;
+use milena_world::{Node, World};
+
+use super::{ORACLES, Oracle, Rule};
+use crate::observation::{Observation, Rot, Stall};
+use crate::plan::{Damage, Plan};
 
 /// Counts of observations.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

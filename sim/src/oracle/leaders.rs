@@ -2,7 +2,7 @@
 //! new one, and brokers learn one after the other what the controller decided. After the cluster has settled, a
 //! reply may lack only what changed later.
 
-use super::Observation;
+use crate::observation::Observation;
 use crate::plan::Plan;
 
 /// Whether replies may be outdated.

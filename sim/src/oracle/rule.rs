@@ -1,7 +1,7 @@
 //! The description of an oracle: its promise, the guarantees that it checks, what it observes, and up to which
 //! damage it holds.
 
-use crate::fault::Damage;
+use crate::plan::Damage;
 
 /// The description of an oracle.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -12,7 +12,7 @@ pub struct Rule {
     pub promise: &'static str,
     /// The guarantees that it checks, by their ids in `docs/guarantees.md`.
     pub guarantees: &'static [&'static str],
-    /// The kinds of [`super::Observation`] that it gets.
+    /// The kinds of [`crate::observation::Observation`] that it gets.
     pub observes: &'static [&'static str],
     /// The damage with which it must hold.
     pub holds: &'static [Damage],

@@ -5,9 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use milena_types::Offset;
 
-use super::Observation;
-use crate::plan::Plan;
-use crate::workload::PlanPartition;
+use crate::observation::Observation;
+use crate::plan::{Plan, PlanPartition};
 
 /// Which records may have been deleted.
 pub(super) struct Trimmed {

@@ -5,22 +5,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use crate::plan::{Last, Plan};
-
-/// The data that a fault may destroy on a disk, from least to most.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum DataLoss {
-    /// Nothing that was written.
-    Nothing,
-    /// Nothing, but the process did not stop cleanly, and other nodes cannot tell that from a power loss.
-    Unclean,
-    /// Data that was not synced.
-    Unsynced,
-    /// Any bytes: the disk has others than were synced.
-    Corruption,
-    /// Everything.
-    Disk,
-}
+use super::{DataLoss, Last, Plan};
 
 /// The damage of a run, or of one topic of it, from least to most.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

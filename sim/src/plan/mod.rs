@@ -1,37 +1,29 @@
-//! A run as a value: cluster, properties, workload, and faults with their times. A seed draws a plan (`draw.rs`),
-//! and plans are saved as text (`text.rs`). Only the plan and the random numbers of its seed decide what a run
+//! A run as a value: cluster, properties, workload, and faults with their times. A seed draws a plan (`draw/`),
+//! and plans are saved as text (`plan_file/`). Only the plan and the random numbers of its seed decide what a run
 //! does.
 
+pub(crate) mod act;
 mod args;
-mod check;
-mod consumer_groups;
-mod draw;
+mod damage;
 mod error;
-mod fingerprint;
-mod groups;
-mod interleaving;
-mod outages;
-mod saved;
-mod spread;
-mod text;
-mod transactions;
+pub(crate) mod fault;
+pub(crate) mod groups;
+pub(crate) mod topics;
+pub(crate) mod transactions;
 
 use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
+pub use act::Act;
+use act::reborn;
 pub use args::Args;
 pub(crate) use args::read_line;
-pub use draw::{draw, draw_nodes, draw_with};
+pub use damage::{Damage, DamagedNodes, Exceeded, Redundancy};
 pub use error::{PlanError, nearest};
-pub use fingerprint::{fingerprint, normal};
-pub(crate) use groups::EXPIRY_JUMP_MS;
-pub use saved::{Broke, SavedPlan};
-
-use crate::fault::{Fault, long_outage};
-use crate::workload::{
-    ALTERED, Act, COMPACTED, GROUPS, GROUPS_TOPIC, PlanPartition, is_cleaned_and_deleted, reborn, transaction,
-};
+pub use fault::{DataLoss, Fault};
+pub use topics::PlanPartition;
+use topics::{ALTERED, COMPACTED, GROUPS, GROUPS_TOPIC, cleaned_partitions};
 
 /// The name of the first node, which is the only one in most plans.
 pub const NODE: &str = "n1";
@@ -253,7 +245,7 @@ impl Default for Plan {
             buggify: false,
             yield_percent: 0,
             preempt_us: 0,
-            window_bytes: crate::net::WINDOW,
+            window_bytes: milena_world::WINDOW,
             nodes: 1,
             disks: 1,
             lone_acks: false,
@@ -347,7 +339,7 @@ impl Plan {
     pub fn topic_name(index: u16) -> String {
         match index {
             GROUPS => GROUPS_TOPIC.to_owned(),
-            transaction::STATE => transaction::STATE_TOPIC.to_owned(),
+            transactions::STATE => transactions::STATE_TOPIC.to_owned(),
             _ => format!("t{index}"),
         }
     }
@@ -394,16 +386,10 @@ impl Plan {
         dir == COMPACTED.to_string()
             || dir.strip_suffix("-0") == Some(ALTERED)
             || dir.starts_with(GROUPS_TOPIC)
-            || dir.starts_with(transaction::STATE_TOPIC)
-            || dir == transaction::KEYED.to_string()
-            || is_cleaned_and_deleted(dir)
+            || dir.starts_with(transactions::STATE_TOPIC)
+            || dir == transactions::KEYED.to_string()
+            || cleaned_partitions().any(|partition| partition.to_string() == dir)
             || self.acts.iter().filter_map(reborn).any(is_cleaned)
-    }
-
-    /// Whether a controller stays down until the others have shown that they go on. None of them may leave the
-    /// quorum in the meantime.
-    pub(crate) fn misses_a_voter(&self) -> bool {
-        self.faults.iter().any(|fault| fault.kind == long_outage::NAME)
     }
 
     /// The properties of node `node` at its start `start`, both counted from 0.

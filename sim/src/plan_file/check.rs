@@ -5,9 +5,8 @@ use milena_config::{
     ServerConfig, broker_keys, own_keys, parse_properties, topic_keys, validate_topic_config,
 };
 
-use super::{Args, Made, Mode, Plan, PlanError};
-use crate::fault::Fault;
-use crate::workload::{Act, VOTERS};
+use crate::plan::act::VOTERS;
+use crate::plan::{Act, Args, Fault, Made, Mode, Plan, PlanError};
 
 /// The longest fault phase.
 const SAFETY_MS_MAX: u64 = 3_600_000;
@@ -119,7 +118,7 @@ impl Plan {
         within("clients", self.clients, 1, CLIENTS_MAX)?;
         within("yield_percent", self.yield_percent, 0, 100)?;
         within("preempt_us", self.preempt_us, 0, PREEMPT_US_MAX)?;
-        within("window_bytes", self.window_bytes, 1, crate::net::WINDOW)?;
+        within("window_bytes", self.window_bytes, 1, milena_world::WINDOW)?;
         within("safety_ms", self.safety_ms, 1, SAFETY_MS_MAX)
     }
 
@@ -196,7 +195,7 @@ impl Plan {
             }
             match key {
                 "client" | "ms" => within(key, number, -NUMBER_MAX, NUMBER_MAX)?,
-                "ppm" => within(key, number, -crate::DRIFT_PPM_MAX, crate::DRIFT_PPM_MAX)?,
+                "ppm" => within(key, number, -milena_world::DRIFT_PPM_MAX, milena_world::DRIFT_PPM_MAX)?,
                 key if key.ends_with("percent") => within(key, number, 0, 100)?,
                 key => within(key, number, 0, NUMBER_MAX)?,
             }

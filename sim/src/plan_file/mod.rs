@@ -1,16 +1,19 @@
 //! Plans as text with one line for each part. A printed plan is read as the same plan. Default values are left out.
 //! Lines that begin with `#` are comments.
 
+mod check;
+mod saved;
+
 use std::fmt;
 use std::str::FromStr;
 
-use super::args::read_line;
-use super::check::Part;
-use super::{
-    Args, Broke, Codec, Last, Made, Mode, Plan, PlanError, Producer, Reader, ReaderKind, SavedPlan, Topic,
+use crate::plan::read_line;
+use check::Part;
+pub use saved::{Broke, SavedPlan};
+
+use crate::plan::{
+    Act, Args, Codec, Fault, Last, Made, Mode, Plan, PlanError, Producer, Reader, ReaderKind, Topic,
 };
-use crate::fault::Fault;
-use crate::workload::Act;
 
 /// The first line, which has the version of the format.
 const TITLE: &str = "milena-plan";
@@ -253,7 +256,7 @@ fields! { Reader: kind of ReaderKind, ; client, topic, max_bytes, min_bytes, wai
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::draw;
+    use crate::draw::draw;
     use proptest::prelude::*;
 
     proptest! {

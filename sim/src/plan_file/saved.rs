@@ -1,6 +1,6 @@
 //! A saved plan with its failure, so that a later run on any build can be compared with it.
 
-use super::{Args, Plan, PlanError};
+use crate::plan::{Args, Plan, PlanError};
 
 /// A plan, and its failure when it was saved.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -16,7 +16,7 @@ pub struct SavedPlan {
 pub struct Broke {
     /// The rule.
     pub rule: String,
-    /// The kind of failure: see [`crate::plan::fingerprint`].
+    /// The kind of failure: see [`crate::campaign::fingerprint`].
     pub fingerprint: String,
     /// The commit that was run, with `+` if there were changes.
     pub commit: String,

@@ -7,11 +7,11 @@ use std::time::Duration;
 use milena_client::{Client, ClientError, GroupState as Phase};
 use milena_types::Offset;
 
-use super::RunContext;
-use super::phases::{POLL_INTERVAL, TIMEOUT, last_client, until};
-use crate::oracle::{Observation, OfGroup};
-use crate::plan::{EXPIRY_JUMP_MS, Plan};
-use crate::workload::{MemberPlan, PlanPartition, Register, live, register_groups, replayed, told};
+use super::wait::{POLL_INTERVAL, TIMEOUT, last_client, until};
+use crate::observation::{Observation, OfGroup};
+use crate::plan::groups::EXPIRY_JUMP_MS;
+use crate::plan::{Plan, PlanPartition};
+use crate::workload::{MemberPlan, Register, RunContext, live, register_groups, replayed, told};
 
 /// How often groups are described.
 const DESCRIBE_INTERVAL: Duration = Duration::from_millis(200);
@@ -76,7 +76,7 @@ async fn settles(
     ends: &Ends,
 ) -> Result<(), String> {
     let (world, group) = (&context.cluster.world, member.key.group);
-    let (id, deadline) = (MemberPlan::group_id(group), world.now() + TIMEOUT);
+    let (id, deadline) = (Plan::group_id(group), world.now() + TIMEOUT);
     loop {
         if context.members.running(group).is_empty() {
             live(context.clone(), member.another()).await;
@@ -130,7 +130,7 @@ async fn lack(
     group: u16,
     ends: &Ends,
 ) -> Result<Option<String>, ClientError> {
-    let id = MemberPlan::group_id(group);
+    let id = Plan::group_id(group);
     if let Some((tp, end)) = ends.iter().find(|(tp, end)| !context.members.has_reached(group, *tp, *end)) {
         return Ok(Some(format!("no member has read {tp} up to {end}")));
     }
@@ -165,7 +165,7 @@ async fn compare_states(context: &RunContext, plan: &Plan, client: &Client) -> R
     let world = &context.cluster.world;
     let deadline = world.now() + TIMEOUT;
     let registers = register_groups(plan).into_iter().map(Register::group_id);
-    let names: Vec<String> = groups(plan).into_keys().map(MemberPlan::group_id).chain(registers).collect();
+    let names: Vec<String> = groups(plan).into_keys().map(Plan::group_id).chain(registers).collect();
     loop {
         let states =
             async { Ok::<_, ClientError>((replayed(client, plan).await?, told(client, &names).await?)) };

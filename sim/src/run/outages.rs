@@ -7,14 +7,15 @@ use std::time::Duration;
 use milena_metadata::{Image, Partition};
 use milena_types::NodeId;
 
-use super::{Cluster, RunContext};
+use crate::cluster::Cluster;
 use crate::fault::impact::RETRANSMISSION;
-use crate::oracle::core::{Broken, core, must_take_records};
-use crate::oracle::disruptions::Scope;
-use crate::oracle::{Observation, OfVoter};
-use crate::plan::Topic;
+use crate::observation::{Observation, OfVoter};
+use crate::oracle::progress::core::{Broken, core, must_take_records};
+use crate::oracle::progress::disruptions::Scope;
+use crate::plan::topics::GROUPS_TOPIC;
+use crate::plan::{PlanPartition, Topic, transactions};
 use crate::probes::{DELAYING, HEARTBEAT_LEFT_OUT};
-use crate::workload::{GROUPS_TOPIC, PlanPartition, transaction};
+use crate::workload::RunContext;
 
 /// How often the nodes are looked at.
 const INTERVAL: Duration = Duration::from_millis(50);
@@ -179,7 +180,7 @@ impl Watch {
             let exists = |tp: PlanPartition| image.topic(&tp.topic_name()).is_some();
             // the topics of coordinators are created at their first use, which needs all nodes
             let is_ready =
-                |tp: PlanPartition| exists(tp) || (is_whole && !transaction::PARTITIONS.contains(&tp));
+                |tp: PlanPartition| exists(tp) || (is_whole && !transactions::PARTITIONS.contains(&tp));
             let has_coordinators = plan.group_partitions().chain(plan.transaction_partitions()).all(is_ready);
             (plan.partitions().all(exists), has_coordinators, self.unserved(now, &broken, image))
         });

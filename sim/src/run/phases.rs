@@ -4,31 +4,29 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use milena_client::{Client, ClientError};
 use milena_runtime::{Lane, Runtime};
 use milena_types::{ErrorCode, Offset, TopicPartition};
+use milena_world::World;
 
 use super::groups::check_groups;
 use super::lag_limit::LagLimit;
 use super::outages::watch_outages;
 use super::transactions::{check_transactions, transactions_end};
-use super::{Cluster, Members, Progress, RunContext};
-use crate::fault::{Damage, DataLoss, Fault};
-use crate::oracle::core::{Broken, core, must_take_records};
-use crate::oracle::{Judge, Observation};
-use crate::plan::{Last, Plan, ReaderKind};
+use super::wait::{POLL_INTERVAL, TIMEOUT, in_time, last_client, until};
+use crate::cluster::Cluster;
+use crate::cluster::log_files::have_equal_ends;
+use crate::observation::Observation;
+use crate::oracle::Judge;
+use crate::oracle::progress::core::{Broken, core, must_take_records};
+use crate::plan::act::retention_ms;
+use crate::plan::topics::COMPACTED;
+use crate::plan::{Damage, DataLoss, Fault, Last, Plan, PlanPartition, ReaderKind};
 use crate::probes::HEARTBEAT_LEFT_OUT;
 use crate::workload::{
-    COMPACTED, PlanPartition, client, create_topics, epoch_of_first, have_equal_ends, probe, produce, read,
-    read_all, read_back, read_lives, replicas, report_epochs, report_files, retention_ms, show_configs,
-    show_topics,
+    RunContext, create_topics, epoch_of_first, probe, produce, read, read_all, read_back, read_lives,
+    replicas, report_epochs, report_files, show_configs, show_topics,
 };
-use crate::world::World;
 
-/// How long anything may take after the repair. It is longer than any client's delivery timeout.
-pub(super) const TIMEOUT: Duration = Duration::from_secs(90);
-/// How often conditions are checked.
-pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How often the state of partitions is reported.
 const STATE_INTERVAL: Duration = Duration::from_millis(250);
 /// Time for a compaction.
@@ -44,14 +42,7 @@ const LAST_DOWN: Duration = Duration::from_millis(50);
 /// Runs all phases of `plan`.
 pub(super) async fn run_phases(world: World, plan: Plan, judge: Judge) {
     let cluster = Cluster::new(&world, &plan);
-    let context = RunContext {
-        cluster: cluster.clone(),
-        judge,
-        progress: Progress::default(),
-        members: Members::default(),
-        stalls: Default::default(),
-        client: 0,
-    };
+    let context = RunContext::new(cluster.clone(), judge);
     cluster.set_judge(&context.judge);
     cluster.supervise();
     cluster.members().for_each(|member| watch_quorum(&context, member));
@@ -173,19 +164,6 @@ fn watch_replicas(context: &RunContext, plan: &Plan) {
             context.cluster.world.sleep(STATE_INTERVAL).await;
         }
     });
-}
-
-/// Waits until `done`, for at most [`TIMEOUT`]. `what` describes the state that must end.
-pub(super) async fn until(context: &RunContext, what: &str, done: impl Fn() -> bool) -> Result<(), String> {
-    let world = &context.cluster.world;
-    let deadline = world.now() + TIMEOUT;
-    while !done() {
-        if world.now() >= deadline {
-            return Err(format!("{what} within {TIMEOUT:?} after all faults were repaired"));
-        }
-        world.sleep(POLL_INTERVAL).await;
-    }
-    Ok(())
 }
 
 /// Requires that each of `partitions` accepts a new record.
@@ -442,28 +420,6 @@ async fn read_everything(context: &RunContext, plan: &Plan) -> Result<Vec<(PlanP
     Ok(ends)
 }
 
-/// The result of `read`, for at most [`TIMEOUT`]. `again`: retry after errors.
-pub(super) async fn in_time<T>(
-    again: bool,
-    runtime: &Runtime,
-    what: &str,
-    read: impl AsyncFn() -> Result<T, ClientError>,
-) -> Result<T, String> {
-    let read = async {
-        loop {
-            match read().await {
-                Err(_) if again => runtime.sleep(POLL_INTERVAL).await,
-                read => return read,
-            }
-        }
-    };
-    match runtime.timeout(TIMEOUT, read).await {
-        Ok(Ok(read)) => Ok(read),
-        Ok(Err(error)) => Err(format!("{what} cannot be read: {error}")),
-        Err(_) => Err(format!("{what} cannot be read within {TIMEOUT:?}")),
-    }
-}
-
 /// Reads topics that were deleted and created again.
 async fn read_reborn(context: &RunContext) -> Result<(), String> {
     let (runtime, client) = last_client(context);
@@ -492,12 +448,6 @@ async fn read_compacted(context: &RunContext, plan: &Plan) -> Result<(), String>
         runtime.sleep(COMPACTION_TIME).await;
     }
     Ok(())
-}
-
-pub(super) fn last_client(context: &RunContext) -> (Runtime, Client) {
-    let runtime = context.cluster.client(context.client).runtime().expect("client machines never go down");
-    let client = client(context, &runtime, "last", Duration::from_secs(5));
-    (runtime, client)
 }
 
 /// Requires that each consumer reaches the end of its topic, as fast as it can.

@@ -10,13 +10,14 @@ use milena_client::{
 };
 use milena_types::{Offset, TopicPartition};
 
-use super::RunContext;
-use super::phases::{TIMEOUT, in_time, last_client, until};
-use crate::oracle::{CommittedRead, OfTransaction};
-use crate::plan::Plan;
+use super::wait::{TIMEOUT, in_time, last_client, until};
+use crate::observation::{CommittedRead, OfTransaction};
+use crate::plan::act::VOTERS;
+use crate::plan::transactions::{INPUT, LAST_TIMEOUT, OUTPUT, PARTITIONS, SETUP};
+use crate::plan::{Plan, PlanPartition};
+use crate::workload::RunContext;
 use crate::workload::transaction::application::{Application, GROUP, config, machines};
-use crate::workload::transaction::{AGAIN, Actor, INPUT, LAST_TIMEOUT, OUTPUT, PARTITIONS, SETUP, named};
-use crate::workload::{PlanPartition, VOTERS};
+use crate::workload::transaction::{AGAIN, Actor, named};
 
 /// How much longer than its timeout a transaction may stay open in a healthy cluster. It is well below the 30 s after
 /// which brokers give up a request.

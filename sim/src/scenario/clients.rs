@@ -13,11 +13,10 @@ use milena_wire::Str;
 use milena_wire::messages::delete_records_request::{
     DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
 };
+use milena_world::Node;
 
-use super::cluster::{EventLog, Failed, Output, Pending, ScenarioCluster, TIMEOUT, partition};
-use super::inspect::short;
+use super::cluster::{EventLog, Failed, Output, Pending, ScenarioCluster, TIMEOUT, partition, short};
 use super::words::Command;
-use crate::node::Node;
 
 const CLIENT: &str = "c1";
 /// The longest value.

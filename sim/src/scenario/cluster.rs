@@ -10,13 +10,10 @@ use milena_config::{ServerConfig, parse_properties};
 use milena_runtime::select;
 use milena_runtime::sync::Notify;
 use milena_types::{PartitionIndex, TopicName, TopicPartition};
+use milena_world::{DiskControl, Node, World, digest, start};
 
 use super::words::Command;
-use crate::disk::DiskControl;
-use crate::node::{Node, start};
 use crate::plan::{DATA, PORT};
-use crate::trace::digest;
-use crate::world::World;
 
 /// The time limit of each command.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
@@ -242,4 +239,15 @@ pub(super) fn partition(text: &str) -> Option<TopicPartition> {
         topic,
         partition: PartitionIndex(number.parse().ok().filter(|number| *number >= 0)?),
     })
+}
+
+/// How many characters of long values are shown.
+const SHOWN_MAX: usize = 90;
+
+/// A value for the output: long ones are cut, with their length.
+pub(super) fn short(value: &str) -> String {
+    match value.char_indices().nth(SHOWN_MAX) {
+        Some((at, _)) => format!("{}… ({} bytes)", &value[..at], value.len()),
+        None => value.to_owned(),
+    }
 }

@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
+use milena_world::{DiskEffect, DiskFault, DiskOp, DiskProfile, Node, Ratio, When};
+
 use super::cluster::{Output, ScenarioCluster};
 use super::words::Command;
-use crate::entropy::Ratio;
-use crate::node::Node;
-use crate::{DiskEffect, DiskFault, DiskOp, DiskProfile, When};
 
 const NOTHING: Output = Ok(String::new());
 

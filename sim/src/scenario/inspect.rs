@@ -4,11 +4,11 @@ use bytes::Bytes;
 use milena_batch::{Batch, BatchHeader, Limits};
 use milena_log::names::{SegmentFile, base_of};
 use milena_types::{LeaderEpoch, Offset, TopicPartition};
+use milena_world::DiskControl;
 
-use super::cluster::{Failed, Output, ScenarioCluster, partition};
+use super::cluster::{Failed, Output, ScenarioCluster, partition, short};
 use super::trail;
 use super::words::Command;
-use crate::disk::DiskControl;
 
 pub(super) async fn show(cluster: &mut ScenarioCluster, command: &Command) -> Output {
     let at = || partition(command.word(1)).expect("checked when it was read");
@@ -31,9 +31,6 @@ fn disk_of(cluster: &ScenarioCluster, at: &TopicPartition) -> Result<DiskControl
     let holds = |disk: &DiskControl| disk.files().iter().any(|path| path.starts_with(&prefix));
     server.disks().into_iter().find(holds).map_or_else(|| cluster.disk(&server.node.name()), Ok)
 }
-
-/// How many characters of long values are shown.
-const SHOWN_MAX: usize = 90;
 
 /// A batch of a log, and whether it is durable.
 struct StoredBatch {
@@ -72,14 +69,6 @@ fn values(bytes: Bytes) -> Vec<String> {
         value.map_or("(null)".to_owned(), |value| String::from_utf8_lossy(&value).into_owned())
     };
     records.flatten().map(|record| value(record.value)).collect()
-}
-
-/// A value for the output: long ones are cut, with their length.
-pub(super) fn short(value: &str) -> String {
-    match value.char_indices().nth(SHOWN_MAX) {
-        Some((at, _)) => format!("{}… ({} bytes)", &value[..at], value.len()),
-        None => value.to_owned(),
-    }
 }
 
 fn span(header: &BatchHeader) -> String {

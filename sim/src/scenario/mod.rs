@@ -15,13 +15,12 @@ mod words;
 use std::path::Path;
 use std::time::Duration;
 
+use milena_world::{Options, Ratio, RunResult, run_with};
+
 pub use file::{Block, Scenario, docs};
 pub use verbs::usage;
 pub use words::SyntaxError;
 pub(crate) use words::nearest;
-
-use crate::entropy::Ratio;
-use crate::run::{Options, RunResult, run_with};
 
 /// The time limit of a scenario in virtual time.
 const LIMIT: Duration = Duration::from_secs(3_600);
@@ -49,7 +48,7 @@ pub fn play(scenario: &Scenario) -> Played {
     let reported = std::sync::Arc::new(std::sync::Mutex::new((Vec::new(), Vec::new())));
     let report = reported.clone();
     let result = run_with(options, move |world| async move {
-        let _kept = crate::campaign::keep_logs(&world, tracing::Level::TRACE);
+        let _kept = crate::logs::keep_logs(&world, tracing::Level::TRACE);
         let mut cluster = cluster::ScenarioCluster::new(&world);
         for (index, command) in commands.into_iter().enumerate() {
             world.note("scenario", command.to_string());

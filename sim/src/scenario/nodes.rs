@@ -1,8 +1,9 @@
 //! Commands for processes and time.
 
+use milena_world::{DiskStats, Loss};
+
 use super::cluster::{Failed, Output, ScenarioCluster, TIMEOUT};
 use super::words::{Command, span};
-use crate::disk::{DiskStats, Loss};
 use crate::plan::{DATA, PORT};
 
 pub(super) async fn start(cluster: &mut ScenarioCluster, command: &Command) -> Output {

@@ -119,7 +119,8 @@ pub fn shrink(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::{Mode, draw};
+    use crate::draw::draw;
+    use crate::plan::Mode;
 
     /// Fails if a power loss affects a producer that sends at least two records. A small plan only fails with every
     /// second seed.

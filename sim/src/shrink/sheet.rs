@@ -114,7 +114,7 @@ impl Sheet {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::draw;
+    use crate::draw::draw;
 
     #[test]
     fn removing_lines_changes_nothing_else() {

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use milena_wire::{ApiKey, frame};
+use milena_world::{Data, Event};
 
 use super::{Layer, Moment};
-use crate::trace::{Data, Event};
 
 mod summary;
 

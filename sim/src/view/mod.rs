@@ -14,13 +14,13 @@ mod text;
 
 use std::sync::Arc;
 
+use milena_world::Event;
+
 pub use browser::{browser, dump, picture};
 pub use layer::Layer;
 pub use page::{About, MOMENTS_MAX, page};
 pub use step::step;
 pub use text::{Filter, LINE_HEADER, LogLevels, line};
-
-use crate::trace::Event;
 
 /// An event as shown to readers.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -3,12 +3,12 @@
 
 use std::collections::BTreeMap;
 
+use milena_world::RunResult;
 use serde_json::{Value, json};
 
 use super::cause::is_told;
 use super::{Layer, View};
-use crate::oracle::Stall;
-use crate::run::RunResult;
+use crate::observation::Stall;
 
 /// The most events on a page, so that browsers stay fast.
 pub const MOMENTS_MAX: usize = 200_000;

@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 
 use milena_batch::BatchHeader;
+use milena_world::{Data, Event};
 
 use super::frames::Frames;
 use super::layer::{Layer, layer_of};
 use super::{Moment, replica};
-use crate::trace::{Data, Event};
 
 /// Pending writes and syncs by node and path.
 type Files = BTreeMap<(String, String), Vec<usize>>;

@@ -1,9 +1,10 @@
 //! The events and actions of a partition's replication core, read from what its broker logs at level `trace`. A
 //! line that cannot be parsed stays a log message.
 
+use milena_world::{Data, Event};
+
 use super::Moment;
 use super::layer::Layer;
-use crate::trace::{Data, Event};
 
 /// The module that logs them.
 const MODULE: &str = "milena_broker::partition";

@@ -6,8 +6,7 @@ use milena_client::{Client, ClientError, FetchOptions, Isolation, OffsetSpec, Re
 use milena_types::{ErrorCode, Offset};
 use milena_wire::group_record::GroupRecord;
 
-use super::PlanPartition;
-use crate::oracle::GroupState;
+use crate::observation::GroupState;
 use crate::plan::Plan;
 
 /// The state of all groups by name.
@@ -77,13 +76,5 @@ fn apply(states: &mut States, record: &Record) {
         }
         // the other records change neither offsets nor members
         _ => {}
-    }
-}
-
-impl Plan {
-    /// The partitions of the topic of group coordinators.
-    pub(crate) fn group_partitions(&self) -> impl Iterator<Item = PlanPartition> + use<> {
-        let count = self.group_partition_count();
-        (0..count).map(|partition| PlanPartition { topic: super::GROUPS, partition })
     }
 }

@@ -8,14 +8,14 @@ use milena_client::{
     RecordBatch, TopicPartition,
 };
 use milena_runtime::Runtime;
+use milena_world::{Node, Salt, Stream, start};
 
-use super::{Act, GROUP_MEMBER, Payload, PlanPartition, client};
-use crate::campaign::{MemberKey, RunContext};
-use crate::entropy::{Salt, Stream};
-use crate::node::{Node, start};
-use crate::oracle::disruptions::Scope;
-use crate::oracle::{Awaited, MemberId, Observation, OfMember};
-use crate::plan::{Args, Plan};
+use super::{MemberKey, RunContext, client};
+use crate::observation::{Awaited, MemberId, Observation, OfMember, Payload};
+use crate::oracle::progress::disruptions::Scope;
+use crate::plan::act::GROUP_MEMBER;
+use crate::plan::groups::SERVER_ASSIGNOR;
+use crate::plan::{Act, Args, Plan, PlanPartition};
 
 /// How often a member looks whether it must end.
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);
@@ -70,7 +70,7 @@ impl MemberPlan {
             topics: (number("topic") as u16, number("topics") as u16),
             session: Duration::from_millis(number("session_ms").max(1)),
             assignors,
-            protocol: match word("assignor").strip_prefix("server-") {
+            protocol: match word("assignor").strip_prefix(SERVER_ASSIGNOR) {
                 Some(name) => GroupProtocol::Consumer { assignor: Some(name.to_owned()) },
                 None => GroupProtocol::Classic,
             },
@@ -105,11 +105,6 @@ impl MemberPlan {
         (0..count.clamp(1, all)).map(move |next| (first % all + next) % all)
     }
 
-    /// The name of the group.
-    pub(crate) fn group_id(group: u16) -> String {
-        format!("g{group}")
-    }
-
     /// The name of the member's machine.
     fn machine(&self) -> String {
         match self.key.member {
@@ -130,7 +125,7 @@ impl MemberPlan {
             max_batch_records: 20,
             fetch_max_wait: Duration::from_millis(200),
             close_timeout: CLOSE,
-            ..ConsumerConfig::new(&MemberPlan::group_id(self.key.group))
+            ..ConsumerConfig::new(&Plan::group_id(self.key.group))
         }
     }
 }

@@ -1,90 +1,37 @@
 //! The workload: real clients over simulated connections. The value of every record says which producer sent it and
 //! where to, and every result is reported to the judge. Oracles decide what is right.
 
+mod context;
 mod group_state;
 mod member;
 mod operation;
 mod partitions;
-mod payload;
 mod produce;
 mod read;
 mod topics;
 pub(crate) mod transaction;
 
-use std::fmt;
 use std::time::Duration;
 
 use milena_client::{Client, ClientConfig, HostPort};
 use milena_rpc::RpcClient;
 use milena_runtime::{Lane, Runtime};
-use milena_types::{NodeId, PartitionIndex, TopicName, internal_topics};
+use milena_types::NodeId;
 
+pub(crate) use context::{MemberKey, RunContext};
 pub(crate) use group_state::{replayed, told};
 pub(crate) use member::{MemberPlan, live};
-pub(crate) use operation::{
-    ALTERED, COMMIT_OFFSETS, COMPACT_GROUPS, COMPACTED, DISTURB_MEMBER, GROUP_MEMBER, HEARTBEATS, REASSIGN,
-    RECREATED_TOPICS, Register, UNUSED_TOPICS, VOTERS, VoterOperator, is_cleaned_and_deleted, read_back,
-    read_lives, reborn, register_groups, retention_ms, show_configs,
-};
-pub use operation::{Act, OPERATIONS, Operation, Work};
-pub(crate) use partitions::{
-    have_equal_ends, log_end, probe, read_all, replicas, report_epochs, report_files, report_stopped_epochs,
-};
-pub use payload::{Payload, RecordId};
+pub use operation::{OPERATIONS, Operation, Work};
+pub(crate) use operation::{Register, VoterOperator, read_back, read_lives, register_groups, show_configs};
+pub(crate) use partitions::{probe, read_all, replicas, report_epochs, report_files};
 pub(crate) use produce::produce;
 pub(crate) use read::{PAUSE_AFTER_REPAIR, epoch_of_first, read};
 pub(crate) use topics::{create_topics, show_topics};
 
-use crate::campaign::RunContext;
-use crate::plan::{PORT, Plan};
+use crate::plan::{PORT, Plan, PlanPartition};
 
 /// The replication factor of a topic that uses the brokers' default (`default.replication.factor`).
 pub(crate) const BROKERS_CHOICE: i16 = -1;
-
-/// The topic of group coordinators.
-pub(crate) const GROUPS_TOPIC: &str = internal_topics::CONSUMER_OFFSETS;
-/// Its number in a [`PlanPartition`], after all others.
-pub(crate) const GROUPS: u16 = 10_000;
-
-/// A partition of a plan's topic.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub struct PlanPartition {
-    /// The number of the topic.
-    pub topic: u16,
-    /// The partition.
-    pub partition: u16,
-}
-
-impl fmt::Display for PlanPartition {
-    /// The name of its directory.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}-{}", self.topic_name(), self.partition)
-    }
-}
-
-impl PlanPartition {
-    /// The topic's name.
-    pub fn topic_name(self) -> String {
-        Plan::topic_name(self.topic)
-    }
-
-    pub(crate) fn topic(self) -> TopicName {
-        TopicName::new(&self.topic_name()).expect("a plan's topics have legal names")
-    }
-
-    pub(crate) fn index(self) -> PartitionIndex {
-        PartitionIndex(i32::from(self.partition))
-    }
-}
-
-impl Plan {
-    /// All partitions of the plan's topics.
-    pub fn partitions(&self) -> impl Iterator<Item = PlanPartition> {
-        (0..).zip(&self.topics).flat_map(|(topic, plan)| {
-            (0..plan.partitions).map(move |partition| PlanPartition { topic, partition })
-        })
-    }
-}
 
 /// A connection to the leader of `tp` according to a broker, or to any broker if it is unknown.
 pub(crate) async fn leader(context: &RunContext, client: &Client, tp: PlanPartition) -> Option<RpcClient> {

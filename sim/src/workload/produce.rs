@@ -6,12 +6,11 @@ use std::time::Duration;
 use milena_batch::Compression;
 use milena_client::{Acks, Delivery, Producer, ProducerConfig, ProducerRecord};
 use milena_runtime::{Lane, Runtime};
+use milena_world::{Salt, Stream};
 
-use super::{Payload, PlanPartition, RecordId, client};
-use crate::campaign::RunContext;
-use crate::entropy::{Salt, Stream};
-use crate::oracle::Observation;
-use crate::plan::{self, Codec, Mode};
+use super::{RunContext, client};
+use crate::observation::{Observation, Payload, RecordId};
+use crate::plan::{self, Codec, Mode, PlanPartition};
 
 /// The time limit of a request with a new record after the repair.
 pub(super) const PROBE_REQUEST: Duration = Duration::from_secs(5);
@@ -69,7 +68,7 @@ pub(super) async fn send(
 
 async fn outcome(
     context: RunContext,
-    node: crate::Node,
+    node: milena_world::Node,
     (payload, sent): (Payload, Duration),
     delivery: Delivery,
 ) {

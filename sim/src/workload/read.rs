@@ -6,14 +6,11 @@ use std::time::Duration;
 use milena_client::{Client, ClientError, FetchOptions, Fetched, Isolation, OffsetSpec, Record};
 use milena_runtime::Runtime;
 use milena_types::{ErrorCode, Offset, Timestamp, TopicPartition};
+use milena_world::{Node, Salt, Stream, digest, mix};
 
-use super::{Payload, PlanPartition, client, show_topics};
-use crate::campaign::RunContext;
-use crate::entropy::{Salt, Stream};
-use crate::node::Node;
-use crate::oracle::{Observation, ReadRecord, Wanted};
-use crate::plan::{Reader, ReaderKind};
-use crate::trace::{digest, mix};
+use super::{RunContext, client, show_topics};
+use crate::observation::{Observation, Payload, ReadRecord, Wanted};
+use crate::plan::{PlanPartition, Reader, ReaderKind};
 
 /// How long a consumer waits after an error.
 const AFTER_ERROR: Duration = Duration::from_millis(50);
@@ -155,7 +152,7 @@ impl Reading {
         let spec = match self.random.below(6) {
             0 => OffsetSpec::Earliest,
             1 => OffsetSpec::MaxTimestamp,
-            2 => OffsetSpec::At(Timestamp(crate::EPOCH_MS + self.random.between(0, now) as i64)),
+            2 => OffsetSpec::At(Timestamp(milena_world::EPOCH_MS + self.random.between(0, now) as i64)),
             _ => OffsetSpec::Latest,
         };
         latest(&self.context, &self.node, &self.client, tp, spec).await.is_ok()

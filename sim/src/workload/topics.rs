@@ -7,11 +7,11 @@ use milena_runtime::Runtime;
 use milena_types::{ErrorCode, TopicId};
 use milena_wire::Str;
 use milena_wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
+use milena_world::Node;
 
-use super::{BROKERS_CHOICE, UNUSED_TOPICS, client};
-use crate::campaign::RunContext;
-use crate::node::Node;
-use crate::oracle::{Observation, Shown};
+use super::{BROKERS_CHOICE, RunContext, client};
+use crate::observation::{Observation, Shown};
+use crate::plan::topics::UNUSED_TOPICS;
 use crate::plan::{Made, Plan, Topic};
 
 /// How long to wait before a retry.

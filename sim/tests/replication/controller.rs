@@ -13,9 +13,9 @@ use milena_metadata::{
     Settings, TopicConfigEntry,
 };
 use milena_runtime::{BoxFuture, Runtime};
-use milena_sim::World;
 use milena_types::{Instant, NodeId, Offset, PartitionIndex, Timestamp};
 use milena_wire::metadata_record::MetadataRecord;
+use milena_world::World;
 
 /// Accepts any configuration.
 #[derive(Debug)]

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use milena_sim::{DiskEffect, DiskFault, DiskOp, Ratio, RunResult, Salt, World, run};
+use milena_world::{DiskEffect, DiskFault, DiskOp, Ratio, RunResult, Salt, World, run};
 
 use super::member::DATA;
 use super::topic_changes::seeds;

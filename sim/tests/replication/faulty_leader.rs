@@ -10,7 +10,6 @@ use milena_batch::{BatchBuilder, Compression};
 use milena_broker::BrokerService;
 use milena_rpc::{Call, Reply, Request, Service};
 use milena_runtime::{BoxFuture, Runtime};
-use milena_sim::{World, run};
 use milena_types::{ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 use milena_wire::messages::fetch_request::{FetchPartition, FetchRequest};
 use milena_wire::messages::fetch_response::{
@@ -21,6 +20,7 @@ use milena_wire::messages::list_offsets_response::{
     ListOffsetsPartitionResponse, ListOffsetsResponse, ListOffsetsTopicResponse,
 };
 use milena_wire::{ApiKey, Records};
+use milena_world::{World, run};
 
 use super::topic_changes::seeds;
 use super::{Cluster, LIMIT, PARTITIONS};

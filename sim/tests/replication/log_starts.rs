@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use milena_sim::{World, run};
 use milena_types::{PartitionIndex, TopicName, TopicPartition};
+use milena_world::{World, run};
 
 use super::member::DATA;
 use super::topic_changes::seeds;

@@ -11,8 +11,8 @@ use milena_metalog::{Endpoint, MetaFormat, MetaLog, MetaLogConfig, ReplicaKey, V
 use milena_probe::sometimes;
 use milena_rpc::{Limits, RequestMemory};
 use milena_runtime::{Lane, Runtime};
-use milena_sim::{Node, World, start};
 use milena_types::{HighWatermark, NodeId, Offset, Uuid};
+use milena_world::{Node, World, start};
 
 use crate::controller::{ControllerLink, TestController};
 use crate::faulty_leader::{Faulty, FaultyLeader};

@@ -4,7 +4,6 @@
 use std::time::Duration;
 
 use milena_client::{ConfigChange, Configured, Producer, ProducerConfig, ProducerRecord};
-use milena_sim::{RunResult, Salt, World, run};
 use milena_types::{ErrorCode, NodeId, PartitionIndex, TopicName};
 use milena_wire::Str;
 use milena_wire::messages::delete_records_request::{
@@ -12,6 +11,7 @@ use milena_wire::messages::delete_records_request::{
 };
 use milena_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use milena_wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
+use milena_world::{RunResult, Salt, World, run};
 
 use super::member::DATA;
 use super::{Cluster, LIMIT, PARTITIONS, TOPIC};

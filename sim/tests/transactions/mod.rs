@@ -10,11 +10,11 @@ use milena_client::{Client, ClientConfig, FetchOptions, HostPort, Isolation, New
 use milena_config::{ServerConfig, parse_properties};
 use milena_log::names::{SegmentFile, segment_file};
 use milena_runtime::Runtime;
-use milena_sim::campaign::keep_logs;
-use milena_sim::{DiskControl, DiskFault, FileKind, Node, Options, RunResult, World, run_with, start};
+use milena_sim::logs::keep_logs;
 use milena_types::{
     LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence, Timestamp, TopicName,
 };
+use milena_world::{DiskControl, DiskFault, FileKind, Node, Options, RunResult, World, run_with, start};
 
 /// The time limit of each step.
 const LIMIT: Duration = Duration::from_secs(600);

@@ -10,12 +10,12 @@ use milena_client::HostPort;
 use milena_config::{Endpoint, ServerConfig, parse_properties};
 use milena_connect::{Worker, WorkerConfig};
 use milena_http::Server;
+use milena_world::{Node, RunResult, Salt, World, run, start};
 
-use crate::control_plane::Agreement;
+use super::{Counts, disturb, until_brokers_serve};
+use crate::cluster::MetadataReader;
 use crate::control_plane::faults::inject_faults;
 use crate::control_plane::nodes::{Nodes, PORT, Shape};
-use crate::registry::{Counts, disturb, until_brokers_serve};
-use crate::{Node, RunResult, Salt, World, run, start};
 use plugins::{TALLY_HOST, TALLY_PORT, Tally};
 use user::User;
 
@@ -40,7 +40,7 @@ pub fn execute(seed: u64) -> RunResult<Counts> {
 
 /// The phases of a run. Public, so that a test can run it twice.
 pub async fn run_phases(world: World) -> Counts {
-    let nodes = Nodes::new(&world, Shape::draw(&world, 3).with(BROKER_SETTINGS), &Agreement::default());
+    let nodes = Nodes::new(&world, Shape::draw(&world, 3).with(BROKER_SETTINGS), &MetadataReader::default());
     nodes.supervise();
     let brokers: Vec<HostPort> =
         nodes.brokers().into_iter().map(|host| HostPort { host, port: PORT }).collect();

@@ -9,12 +9,12 @@ use milena_client::{
 };
 use milena_http::{HttpClient, Method};
 use milena_runtime::{Runtime, Shared};
+use milena_world::{Salt, World};
 use serde_json::{Value, json};
 
 use super::plugins::{STREAMS, Tally};
 use super::{HTTP_PORT, WORKERS};
-use crate::registry::Counts;
-use crate::{Salt, World};
+use crate::companion::Counts;
 
 /// Each has the class of the same name.
 const CONNECTORS: [&str; 3] = ["exact", "plain", "sink"];

@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use milena_http::{HttpClient, Method};
 use milena_runtime::{Runtime, Shared};
+use milena_world::{Salt, World};
 use serde_json::{Value, json};
 
 use super::history::{History, Version};
-use super::{HTTP_PORT, INSTANCES, TIMEOUT};
-use crate::{Salt, World};
+use super::{HTTP_PORT, INSTANCES};
+use crate::companion::TIMEOUT;
 
 /// Users begin their steps at multiples of this time, so that their requests meet.
 const BEAT_MS: u64 = 250;

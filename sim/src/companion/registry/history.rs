@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use milena_world::World;
 use serde::Deserialize;
 
-use super::Counts;
-use crate::World;
+use crate::companion::Counts;
 
 /// A version of a subject, as the registry returns it.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Deserialize)]

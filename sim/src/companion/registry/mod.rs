@@ -4,34 +4,29 @@
 mod clients;
 mod history;
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use milena_client::HostPort;
 use milena_config::{Endpoint, ServerConfig};
 use milena_http::Server;
 use milena_registry::Registry;
+use milena_world::{Node, RunResult, Salt, World, run, start};
 
-use crate::control_plane::Agreement;
+use super::{Counts, disturb, until_brokers_serve};
+use crate::cluster::MetadataReader;
 use crate::control_plane::faults::inject_faults;
 use crate::control_plane::nodes::{Nodes, PORT, Shape};
-use crate::{Node, RunResult, Salt, World, run, start};
 use clients::User;
 use history::History;
 
 /// The time limit of a run in virtual time.
 pub const LIMIT: Duration = Duration::from_secs(900);
-/// How long nodes may take to serve without faults.
-const TIMEOUT: Duration = Duration::from_secs(120);
 const INSTANCES: [&str; 2] = ["registry1", "registry2"];
 const HTTP_PORT: u16 = 8081;
 const USERS: u64 = 4;
 /// Small fetches make a load take several steps.
 const BROKER_SETTINGS: &str = "min.insync.replicas=2\nfetch.max.bytes=2048\nlog.roll.ms=3000\n\
     log.cleaner.backoff.ms=1000\nlog.cleaner.min.cleanable.ratio=0.01\n";
-
-/// How often each kind of event happened.
-pub type Counts = BTreeMap<&'static str, u64>;
 
 /// Runs `seed`.
 pub fn execute(seed: u64) -> RunResult<Counts> {
@@ -40,7 +35,7 @@ pub fn execute(seed: u64) -> RunResult<Counts> {
 
 /// The phases of a run. Public, so that a test can run it twice.
 pub async fn run_phases(world: World) -> Counts {
-    let nodes = Nodes::new(&world, Shape::draw(&world, 3).with(BROKER_SETTINGS), &Agreement::default());
+    let nodes = Nodes::new(&world, Shape::draw(&world, 3).with(BROKER_SETTINGS), &MetadataReader::default());
     nodes.supervise();
     let instances = INSTANCES.map(|name| boot_instance(&nodes, name));
     let machine = world.node("users");
@@ -77,12 +72,6 @@ pub async fn run_phases(world: World) -> Counts {
     counts
 }
 
-pub(crate) async fn until_brokers_serve(nodes: &Nodes) {
-    if !nodes.until_all_serve(TIMEOUT).await {
-        nodes.world.fail("liveness", format!("not all nodes serve without faults: {}", nodes.last_end()));
-    }
-}
-
 fn boot_instance(nodes: &Nodes, name: &str) -> Node {
     let (world, node) = (nodes.world.clone(), nodes.world.node(name));
     let brokers: Vec<HostPort> =
@@ -103,33 +92,4 @@ fn boot_instance(nodes: &Nodes, name: &str) -> Node {
         }
     }));
     node
-}
-
-/// One fault of `instance` after the other. Each is repaired up to `calm_ms` before the next.
-pub(crate) async fn disturb(nodes: Nodes, instance: Node, until: Duration, calm_ms: u64) {
-    let (world, random) = (&nodes.world, nodes.world.random(Salt::Faults));
-    let some_time = |ms| Duration::from_millis(random.below(ms));
-    while world.now() < until {
-        world.sleep(some_time(calm_ms)).await;
-        let broker = world.node(&random.pick(&nodes.brokers()).clone());
-        match random.below(6) {
-            0 | 1 => {
-                instance.kill();
-                world.sleep(some_time(500)).await;
-                instance.restart();
-            }
-            2 => {
-                instance.pause();
-                world.sleep(some_time(3000)).await;
-                instance.resume();
-            }
-            3 => _ = world.reset_connections(&instance, &broker),
-            way => {
-                let (from, to) = if way == 4 { (&instance, &broker) } else { (&broker, &instance) };
-                world.link(from, to, |link| link.blocked = true);
-                world.sleep(some_time(7000)).await;
-                world.link(from, to, |link| link.blocked = false);
-            }
-        }
-    }
 }

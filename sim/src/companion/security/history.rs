@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use milena_types::Offset;
 use milena_wire::metadata_record::MetadataRecord;
+use milena_world::World;
 
 use super::model::{Fact, Model};
 use super::requests::Work;
-use crate::World;
-use crate::registry::Counts;
+use crate::companion::Counts;
 
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
 pub(super) enum Phase {

@@ -12,12 +12,12 @@ mod user;
 use std::time::Duration;
 
 use milena_runtime::{Runtime, Shared};
+use milena_world::{RunResult, Salt, World, run};
 
-use crate::control_plane::Agreement;
+use super::{Counts, until_brokers_serve};
+use crate::cluster::MetadataReader;
 use crate::control_plane::faults::inject_faults;
 use crate::control_plane::nodes::{Nodes, Shape};
-use crate::registry::{Counts, until_brokers_serve};
-use crate::{RunResult, Salt, World, run};
 use history::{History, Phase};
 use operator::Operator;
 use user::User;
@@ -64,7 +64,7 @@ pub fn execute(seed: u64) -> RunResult<Counts> {
 
 /// The phases of a run. Public, so that a test can run it twice.
 pub async fn run_phases(world: World) -> Counts {
-    let (log, is_open) = (Agreement::default(), world.random(Salt::Config).below(3) == 0);
+    let (log, is_open) = (MetadataReader::default(), world.random(Salt::Config).below(3) == 0);
     let nodes = Nodes::new(&world, Shape::draw(&world, 3).with(&settings(is_open)), &log);
     nodes.supervise();
     let machine = world.node("clients");

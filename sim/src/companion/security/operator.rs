@@ -18,6 +18,7 @@ use milena_wire::messages::create_topics_request::{CreatableTopic, CreateTopicsR
 use milena_wire::messages::delete_acls_request::{DeleteAclsFilter, DeleteAclsRequest};
 use milena_wire::messages::find_coordinator_request::FindCoordinatorRequest;
 use milena_wire::{Request, Str};
+use milena_world::{Random, Salt};
 
 use super::history::Phase;
 use super::login::{Logins, fixed_password};
@@ -26,7 +27,6 @@ use super::model::{
     WRITE,
 };
 use super::{ADMIN, CLIENT_IDS, Context, GROUP, PARTITIONS, PLAIN_USER, SCRAM_USERS, TIMEOUT, TOPICS};
-use crate::{Random, Salt};
 
 /// The longest pause between two changes.
 const PAUSE: Duration = Duration::from_millis(400);

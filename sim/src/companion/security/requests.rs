@@ -16,10 +16,10 @@ use milena_wire::messages::offset_commit_request::{
 };
 use milena_wire::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use milena_wire::{Str, TOPIC_IDS_SINCE};
+use milena_world::EPOCH_MS;
 
 use super::model::{self, ALTER_CONFIGS, Need, READ, TOPIC, WRITE};
 use super::{GROUP, PARTITIONS, TOPICS};
-use crate::EPOCH_MS;
 
 /// The last version of OffsetCommit with topic names.
 const COMMIT_BY_NAME: i16 = 9;

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use milena_rpc::RpcError;
 use milena_types::{ErrorCode, Offset};
+use milena_world::{Random, Salt};
 
 use super::history::{Answer, Phase};
 use super::login::{Logins, fixed_password};
 use super::model::{FETCH_RATE, Fact, PRODUCE_RATE};
 use super::requests::{Outcome, Requests, Work};
 use super::{CLIENT_IDS, Context, PLAIN_USER, SCRAM_USERS, TOPICS};
-use crate::{Random, Salt};
 
 /// The longest pause between two requests.
 const PAUSE: Duration = Duration::from_millis(200);

@@ -11,8 +11,7 @@ use milena_client::{
     ProducerRecord, TopicName,
 };
 use milena_streams::{Builder, Guarantee, Serde, TestDriver, Topology};
-
-use crate::{Salt, World};
+use milena_world::{Salt, World};
 
 const INPUT: &str = "numbers";
 const COPIES: &str = "copies";

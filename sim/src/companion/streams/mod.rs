@@ -9,12 +9,12 @@ use std::time::Duration;
 use milena_client::{Client, ClientConfig, HostPort};
 use milena_runtime::{Runtime, Shared};
 use milena_streams::{Guarantee, Streams, StreamsConfig};
+use milena_world::{Node, RunResult, Salt, World, run, start};
 
-use crate::control_plane::Agreement;
+use super::{Counts, until_brokers_serve};
+use crate::cluster::MetadataReader;
 use crate::control_plane::faults::inject_faults;
 use crate::control_plane::nodes::{Nodes, PORT, Shape};
-use crate::registry::{Counts, until_brokers_serve};
-use crate::{Node, RunResult, Salt, World, run, start};
 use application::User;
 
 /// The time limit of a run in virtual time.
@@ -90,7 +90,7 @@ pub async fn run_phases(world: World) -> Counts {
 /// Returns the cluster, and a machine for its users.
 async fn start_cluster(world: &World) -> (Nodes, Node) {
     let shape = Shape::draw(world, 3).combined().with(BROKER_SETTINGS);
-    let nodes = Nodes::new(world, shape, &Agreement::default());
+    let nodes = Nodes::new(world, shape, &MetadataReader::default());
     nodes.supervise();
     let machine = world.node("users");
     machine.boot_idle();

@@ -1,11 +1,11 @@
 //! EIO for any operation except a sync.
 
-use super::disk::{DEAD_DISK, DISK_ERROR, OP_NAMES};
-use super::{Chance, Family};
+use super::{DEAD_DISK, DISK_ERROR, OP_NAMES};
+use crate::fault::{Chance, Family};
 use crate::plan::Args;
 
 /// The family.
-pub(super) const FAMILY: Family = Family {
+pub(crate) const FAMILY: Family = Family {
     name: "disk-error",
     what: "EIO for any operation except a sync",
     counter: "disk: failed writes",

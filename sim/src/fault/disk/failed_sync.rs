@@ -1,12 +1,13 @@
 //! A sync fails and drops dirty pages.
 
-use super::disk::{EVICT, inject};
-use super::{Chance, DataLoss, Family, Kind};
-use crate::DiskEffect;
-use crate::plan::Args;
+use milena_world::DiskEffect;
+
+use super::{EVICT, inject};
+use crate::fault::{Chance, Family, Kind};
+use crate::plan::{Args, DataLoss};
 
 /// The family.
-pub(super) const FAMILY: Family = Family {
+pub(crate) const FAMILY: Family = Family {
     name: "failed-sync",
     what: "a sync fails and drops dirty pages",
     counter: "disk: dropped dirty writes",

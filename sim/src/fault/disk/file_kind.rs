@@ -3,11 +3,12 @@
 
 use std::time::Duration;
 
-use super::disk::OP_NAMES;
-use super::{DataLoss, Kind};
-use crate::disk::FileKind;
-use crate::oracle::{Observation, Rot};
-use crate::{DiskEffect, DiskFault, When};
+use milena_world::{DiskEffect, DiskFault, FileKind, When};
+
+use super::OP_NAMES;
+use crate::fault::Kind;
+use crate::observation::{Observation, Rot};
+use crate::plan::DataLoss;
 
 /// How much longer a slow operation takes.
 const SLOW: Duration = Duration::from_millis(500);
@@ -29,8 +30,7 @@ pub(super) const FILE_FAULT: Kind = Kind {
                 "enospc" => DiskEffect::Enospc,
                 _ => DiskEffect::Slow(SLOW),
             };
-            let fault =
-                DiskFault { when: When::Next(times), ..DiskFault::once(super::disk::op(&args), effect) };
+            let fault = DiskFault { when: When::Next(times), ..DiskFault::once(super::op(&args), effect) };
             let kind = FileKind::named(&word("file")).expect("plans have known kinds only");
             cluster.disk().inject(fault.of(kind));
         })

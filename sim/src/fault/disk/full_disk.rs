@@ -1,10 +1,10 @@
 //! The disk fills up, and has space again later.
 
-use super::{Chance, DataLoss, Family, Kind};
-use crate::plan::Args;
+use crate::fault::{Chance, Family, Kind};
+use crate::plan::{Args, DataLoss};
 
 /// The family.
-pub(super) const FAMILY: Family = Family {
+pub(crate) const FAMILY: Family = Family {
     name: "full-disk",
     what: "the disk fills up, and has space again later",
     counter: "disk: no space",

@@ -1,14 +1,14 @@
 //! Some syncs succeed without doing anything, and the power fails later. Milena does not promise to survive that,
 //! but the remaining data must be correct.
 
-use super::{Chance, DataLoss, Family, Kind};
-use crate::entropy::Ratio;
-use crate::oracle::{Observation, Rot};
-use crate::plan::Args;
-use crate::{DiskEffect, DiskFault, DiskOp};
+use milena_world::{DiskEffect, DiskFault, DiskOp, Ratio};
+
+use crate::fault::{Chance, Family, Kind};
+use crate::observation::{Observation, Rot};
+use crate::plan::{Args, DataLoss};
 
 /// The family.
-pub(super) const FAMILY: Family = Family {
+pub(crate) const FAMILY: Family = Family {
     name: "lying-sync",
     what: "some syncs succeed without doing anything, and the power fails later",
     counter: "disk: syncs that lied",

@@ -4,13 +4,14 @@
 //! offset and length in another partition's log, because Kafka's format does not say which partition a batch
 //! belongs to.
 
-use super::{Chance, DataLoss, Family, Kind};
-use crate::oracle::{Observation, Rot};
-use crate::plan::Args;
-use crate::{DiskEffect, DiskFault, DiskOp, When};
+use milena_world::{DiskEffect, DiskFault, DiskOp, When};
+
+use crate::fault::{Chance, Family, Kind};
+use crate::observation::{Observation, Rot};
+use crate::plan::{Args, DataLoss};
 
 /// The family.
-pub(super) const FAMILY: Family = Family {
+pub(crate) const FAMILY: Family = Family {
     name: "misdirect",
     what: "a write goes to another place on the disk, but not in the page cache",
     counter: "disk: misdirected writes",

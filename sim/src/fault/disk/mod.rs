@@ -1,10 +1,24 @@
-//! Shared by the families of disk faults: operations by name, and adding faults to the node's disk.
+//! Faults of disks. This file has what their families share: operations by name, and adding faults to the node's disk.
 
-use super::{DataLoss, Kind};
-use crate::campaign::Cluster;
-use crate::entropy::Ratio;
-use crate::plan::Args;
-use crate::{DiskEffect, DiskFault, DiskOp, When};
+pub(super) mod disk_error;
+pub(super) mod failed_sync;
+pub(super) mod file_kind;
+pub(super) mod full_disk;
+pub(super) mod lying_sync;
+pub(super) mod misdirect;
+pub(super) mod one_file;
+pub(crate) mod replaced_disk;
+pub(super) mod rot;
+pub(crate) mod rot_vouched;
+pub(super) mod short_reads;
+pub(super) mod slow_disk;
+pub(super) mod unmounted_disk;
+
+use milena_world::{DiskEffect, DiskFault, DiskOp, Ratio, When};
+
+use super::Kind;
+use crate::cluster::Cluster;
+use crate::plan::{Args, DataLoss};
 
 /// The operations by their names in plans.
 const OPS: &[(&str, DiskOp)] = &[

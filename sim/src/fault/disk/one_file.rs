@@ -1,14 +1,14 @@
 //! Operations on one file fail, and all others work: EIO from a bad sector, or ENOSPC from a quota. Only what
 //! depends on that file may be out of service.
 
-use super::disk::OP_NAMES;
-use super::{Chance, DataLoss, Family, Kind};
-use crate::disk::FileKind;
-use crate::plan::Args;
-use crate::{DiskEffect, DiskFault, When};
+use milena_world::{DiskEffect, DiskFault, FileKind, When};
+
+use super::OP_NAMES;
+use crate::fault::{Chance, Family, Kind};
+use crate::plan::{Args, DataLoss};
 
 /// The family.
-pub(super) const FAMILY: Family = Family {
+pub(crate) const FAMILY: Family = Family {
     name: "one-file",
     what: "EIO or ENOSPC for one file, while all others work",
     counter: "disk: faults of one file",
@@ -57,7 +57,7 @@ pub(super) const FAMILY: Family = Family {
                     let times = u32::try_from(args.number("times")).unwrap_or(1).max(1);
                     let effect: String = args.get("harm").expect("a fault has all its arguments");
                     let effect = if effect == "eio" { DiskEffect::Eio } else { DiskEffect::Enospc };
-                    let op = super::disk::op(&args);
+                    let op = super::op(&args);
                     disk.inject(DiskFault { under, when: When::Next(times), ..DiskFault::once(op, effect) });
                     disk.count(|stats| stats.one_file += 1);
                 })

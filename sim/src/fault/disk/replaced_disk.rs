@@ -1,14 +1,14 @@
 //! A machine is off, and has an empty disk when it is on again. A single node loses everything, but must not show
 //! anything false.
 
-use super::{Chance, DataLoss, Family, Kind};
-use crate::plan::Args;
+use crate::fault::{Chance, Family, Kind};
+use crate::plan::{Args, DataLoss};
 
 /// The kind.
 pub(crate) const NAME: &str = "replaced-disk";
 
 /// The family.
-pub(super) const FAMILY: Family = Family {
+pub(crate) const FAMILY: Family = Family {
     name: NAME,
     what: "a machine is off, and has an empty disk when it is on again",
     counter: "disk: replaced",

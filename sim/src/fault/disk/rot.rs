@@ -6,12 +6,12 @@
 //! that compaction left before it; and one that changes between a fetch's check of the headers and the sending of
 //! the bytes.
 
-use super::{Chance, DataLoss, Family, Kind};
-use crate::oracle::{Observation, Rot};
-use crate::plan::Args;
+use crate::fault::{Chance, Family, Kind};
+use crate::observation::{Observation, Rot};
+use crate::plan::{Args, DataLoss};
 
 /// The family.
-pub(super) const FAMILY: Family = Family {
+pub(crate) const FAMILY: Family = Family {
     name: "rot",
     what: "a bit flips in a file of records",
     counter: "disk: rotten bits",

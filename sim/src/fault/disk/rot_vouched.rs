@@ -4,11 +4,10 @@
 
 use std::time::Duration;
 
-use super::{Chance, DataLoss, Family, Kind};
-use crate::campaign::{durable_claims, records_below};
-use crate::oracle::{Observation, Rot};
-use crate::plan::Args;
-use crate::workload::PlanPartition;
+use crate::cluster::{durable_claims, records_below};
+use crate::fault::{Chance, Family, Kind};
+use crate::observation::{Observation, Rot};
+use crate::plan::{Args, DataLoss, PlanPartition};
 
 /// How long to wait for a recovery point above zero.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -19,7 +18,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 pub(crate) const NAME: &str = "rot-vouched";
 
 /// The family.
-pub(super) const FAMILY: Family = Family {
+pub(crate) const FAMILY: Family = Family {
     name: NAME,
     what: "a bit flips among records below the recovery point, and the node restarts",
     counter: "rot: below the recovery point",

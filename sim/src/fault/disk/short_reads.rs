@@ -1,12 +1,12 @@
 //! Reads return fewer bytes than asked for.
 
-use super::{Chance, DataLoss, Family, Kind};
-use crate::entropy::Ratio;
-use crate::plan::Args;
-use crate::{DiskEffect, DiskFault, DiskOp};
+use milena_world::{DiskEffect, DiskFault, DiskOp, Ratio};
+
+use crate::fault::{Chance, Family, Kind};
+use crate::plan::{Args, DataLoss};
 
 /// The family.
-pub(super) const FAMILY: Family = Family {
+pub(crate) const FAMILY: Family = Family {
     name: "short-reads",
     what: "reads return fewer bytes than asked for",
     counter: "disk: short reads",

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use super::{Chance, DataLoss, Family, Kind};
-use crate::entropy::Ratio;
-use crate::plan::Args;
-use crate::{DiskEffect, DiskFault, DiskOp, DiskProfile};
+use milena_world::{DiskEffect, DiskFault, DiskOp, DiskProfile, Ratio};
+
+use crate::fault::{Chance, Family, Kind};
+use crate::plan::{Args, DataLoss};
 
 /// The family.
-pub(super) const FAMILY: Family = Family {
+pub(crate) const FAMILY: Family = Family {
     name: "slow-disk",
     what: "some or all syncs and writes are slow, or no operation ends for a while",
     counter: "disk: waits of a stalled disk",

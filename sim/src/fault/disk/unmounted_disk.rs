@@ -1,14 +1,14 @@
 //! A node starts while one of its disks is not mounted, so that an empty directory is in its place. At the next
 //! start the disk is back with all its data.
 
-use super::{Chance, DataLoss, Family, Kind};
-use crate::plan::Args;
+use crate::fault::{Chance, Family, Kind};
+use crate::plan::{Args, DataLoss};
 
 /// The kind.
-pub(super) const NAME: &str = "unmounted-disk";
+pub(crate) const NAME: &str = "unmounted-disk";
 
 /// The family.
-pub(super) const FAMILY: Family = Family {
+pub(crate) const FAMILY: Family = Family {
     name: NAME,
     what: "a disk is not mounted when its node starts, and is mounted at the next start",
     counter: "disk: not mounted",

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use super::{Chance, DataLoss, Family, Kind};
-use crate::entropy::Ratio;
-use crate::plan::Args;
+use milena_world::Ratio;
+
+use crate::fault::{Chance, Family, Kind};
+use crate::plan::{Args, DataLoss};
 
 /// The family.
-pub(super) const FAMILY: Family = Family {
+pub(crate) const FAMILY: Family = Family {
     name: "accept",
     what: "the node accepts connections slowly, has no file descriptors left, or refuses connections",
     counter: "net: refused",
@@ -39,7 +40,7 @@ pub(super) const FAMILY: Family = Family {
                     kernel.refuse = percent("refuse_percent");
                 });
                 cluster.world.sleep(args.span("us")).await;
-                cluster.node.set_accept(|kernel| *kernel = crate::NodeFaults::default());
+                cluster.node.set_accept(|kernel| *kernel = milena_world::NodeFaults::default());
             })
         },
     }],

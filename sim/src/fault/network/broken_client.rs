@@ -1,14 +1,14 @@
 //! A client machine breaks and is never repaired: it is dead, has no power, is cut off in one direction, or has a
 //! very slow link. Everything else must go on. Faults that always end never find code that waits for such a client.
 
-use super::{Chance, DataLoss, Family, Kind};
-use crate::plan::Args;
+use crate::fault::{Chance, Family, Kind};
+use crate::plan::{Args, DataLoss};
 
 /// How it breaks.
 const HOW: &[&str] = &["dead", "dark", "mute", "deaf", "slow"];
 
 /// The family.
-pub(super) const FAMILY: Family = Family {
+pub(crate) const FAMILY: Family = Family {
     name: "outcast",
     what: "a client machine is dead, without power, unable to send or receive, or very slow forever",
     counter: "did: outcast",

@@ -2,12 +2,12 @@
 
 use milena_runtime::BoxFuture;
 
-use super::{Chance, DataLoss, Family, Kind};
-use crate::campaign::Cluster;
-use crate::plan::Args;
+use crate::cluster::Cluster;
+use crate::fault::{Chance, Family, Kind};
+use crate::plan::{Args, DataLoss};
 
 /// The family.
-pub(super) const FAMILY: Family = Family {
+pub(crate) const FAMILY: Family = Family {
     name: "cut",
     what: "the link between a client and the node is blocked in one direction or both",
     counter: "net: held segments",

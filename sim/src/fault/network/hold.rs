@@ -1,11 +1,11 @@
 //! One connection of a client is delayed, and its others are not: its data arrives after what was sent later on
 //! other connections. A request that the client has given up and retried arrives a second time.
 
-use super::{Chance, DataLoss, Family, Kind};
-use crate::plan::Args;
+use crate::fault::{Chance, Family, Kind};
+use crate::plan::{Args, DataLoss};
 
 /// The family.
-pub(super) const FAMILY: Family = Family {
+pub(crate) const FAMILY: Family = Family {
     name: "hold",
     what: "one connection of a client is delayed, so that old requests arrive after their retries",
     counter: "net: connections held",

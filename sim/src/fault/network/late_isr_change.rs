@@ -10,12 +10,12 @@ use milena_types::{PartitionEpoch, PartitionIndex};
 use milena_wire::messages::alter_partition_request::AlterPartitionRequest;
 use milena_wire::messages::alter_partition_response::AlterPartitionResponse;
 use milena_wire::{ApiKey, frame};
+use milena_world::Frame;
 
-use super::{Chance, DataLoss, Family, Kind};
-use crate::campaign::Cluster;
-use crate::net::Frame;
-use crate::oracle::{Observation, OfMetadata};
-use crate::plan::{Args, CONTROLLER_PORT};
+use crate::cluster::Cluster;
+use crate::fault::{Chance, Family, Kind};
+use crate::observation::{Observation, OfMetadata};
+use crate::plan::{Args, CONTROLLER_PORT, DataLoss};
 
 /// The kind.
 const NAME: &str = "late-isr-change";
@@ -23,7 +23,7 @@ const NAME: &str = "late-isr-change";
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The family.
-pub(super) const FAMILY: Family = Family {
+pub(crate) const FAMILY: Family = Family {
     name: NAME,
     what: "an AlterPartition request is sent again after a reset, and its first copy arrives up to 8 s later",
     counter: "did: late-isr-change",

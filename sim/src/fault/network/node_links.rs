@@ -1,14 +1,14 @@
 //! Network faults between nodes: nothing passes, in one direction or both, everything is slow, or connections are
 //! reset. A node that the others do not hear goes on and may believe that it still leads.
 
-use super::{Chance, DataLoss, Family, FaultSchedule, Kind};
-use crate::campaign::Cluster;
-use crate::entropy::Ratio;
-use crate::node::Node;
-use crate::plan::Args;
+use milena_world::{Node, Ratio};
+
+use crate::cluster::Cluster;
+use crate::fault::{Chance, Family, FaultSchedule, Kind};
+use crate::plan::{Args, DataLoss};
 
 /// The family.
-pub(super) const FAMILY: Family = Family {
+pub(crate) const FAMILY: Family = Family {
     name: "between",
     what: "links between nodes are blocked in one direction or both, slow, or reset",
     counter: "did: between nodes",
@@ -67,7 +67,7 @@ pub(super) const FAMILY: Family = Family {
                     set(&cluster, &others, (latency_ns / 4, latency_ns), loss);
                     cluster.did("between nodes");
                     cluster.world.sleep(args.span("us")).await;
-                    let usual = crate::Link::default();
+                    let usual = milena_world::Link::default();
                     set(&cluster, &others, usual.latency_ns, usual.loss);
                 })
             },

@@ -1,10 +1,10 @@
 //! All connections of a client are reset on the way.
 
-use super::{Chance, DataLoss, Family, Kind};
-use crate::plan::Args;
+use crate::fault::{Chance, Family, Kind};
+use crate::plan::{Args, DataLoss};
 
 /// The family.
-pub(super) const FAMILY: Family = Family {
+pub(crate) const FAMILY: Family = Family {
     name: "reset",
     what: "all connections of a client are reset",
     counter: "net: resets",

@@ -1,11 +1,12 @@
 //! A slow network with losses and little bandwidth.
 
-use super::{Chance, DataLoss, Family, Kind};
-use crate::entropy::Ratio;
-use crate::plan::Args;
+use milena_world::Ratio;
+
+use crate::fault::{Chance, Family, Kind};
+use crate::plan::{Args, DataLoss};
 
 /// The family.
-pub(super) const FAMILY: Family = Family {
+pub(crate) const FAMILY: Family = Family {
     name: "slow-network",
     what: "the link between a client and the node has high latency, losses and little bandwidth",
     counter: "net: lost segments",
@@ -45,7 +46,7 @@ pub(super) const FAMILY: Family = Family {
                 cluster.world.sleep(args.span("us")).await;
                 for (from, to) in [(&client, &cluster.node), (&cluster.node, &client)] {
                     cluster.world.link(from, to, |link| {
-                        let mut healed = crate::Link::default();
+                        let mut healed = milena_world::Link::default();
                         healed.blocked = link.blocked;
                         *link = healed;
                     });

@@ -1,11 +1,12 @@
 //! Clients are cut off one after the other and reconnected in another order, so that each sees another part of what
 //! happens.
 
-use super::{Chance, DataLoss, Family, FaultSchedule, Kind, cut};
-use crate::plan::Args;
+use super::cut;
+use crate::fault::{Chance, Family, FaultSchedule, Kind};
+use crate::plan::{Args, DataLoss};
 
 /// The family.
-pub(super) const FAMILY: Family = Family {
+pub(crate) const FAMILY: Family = Family {
     name: "swizzle",
     what: "clients are cut off one after the other and reconnected in another order",
     counter: "did: swizzle",

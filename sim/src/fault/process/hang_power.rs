@@ -5,14 +5,14 @@
 use std::time::Duration;
 
 use milena_runtime::select;
+use milena_world::{DiskEffect, DiskFault, DiskOp, FileKind};
 
-use super::disk::OP_NAMES;
-use super::{Act, Chance, DataLoss, Family, Kind};
-use crate::campaign::Cluster;
-use crate::disk::FileKind;
-use crate::plan::Args;
-use crate::workload::{COMPACTED, retention_ms};
-use crate::{DiskEffect, DiskFault, DiskOp};
+use crate::cluster::Cluster;
+use crate::fault::disk::OP_NAMES;
+use crate::fault::{Act, Chance, Family, Kind};
+use crate::plan::act::retention_ms;
+use crate::plan::topics::COMPACTED;
+use crate::plan::{Args, DataLoss};
 
 /// How long to wait for a sync of records. After that the power fails at the operation in any case.
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -25,7 +25,7 @@ const BESIDE: &[&str] = &["open", "write", "name", "sync", "sync-dir"];
 const NEVER: u64 = 100_000;
 
 /// The family.
-pub(super) const FAMILY: Family = Family {
+pub(crate) const FAMILY: Family = Family {
     name: "hang-power",
     what: "a sync of records hangs, and the power fails at another disk operation",
     counter: "disk: power losses while a sync hung",
@@ -82,7 +82,7 @@ async fn strike(cluster: Cluster, args: Args, under: String) {
     disk.withdraw(&hang);
     let nth = args.number("nth").unsigned_abs();
     select! {
-        () = disk.operated(super::disk::op(&args), nth) => {}
+        () = disk.operated(crate::fault::disk::op(&args), nth) => {}
         () = cluster.world.sleep(span) => {}
     }
     if !cluster.is_healed() {

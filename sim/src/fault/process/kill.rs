@@ -1,9 +1,10 @@
 //! SIGKILL. The page cache survives.
 
-use super::{Chance, DataLoss, Family, Kind};
+use crate::fault::{Chance, Family, Kind};
+use crate::plan::DataLoss;
 
 /// The family.
-pub(super) const FAMILY: Family = Family {
+pub(crate) const FAMILY: Family = Family {
     name: "kill",
     what: "a node gets SIGKILL; the page cache survives",
     counter: "node: kills",

@@ -1,10 +1,10 @@
 //! SIGSTOP, or a pause of the virtual machine.
 
-use super::{Chance, DataLoss, Family, Kind};
-use crate::plan::Args;
+use crate::fault::{Chance, Family, Kind};
+use crate::plan::{Args, DataLoss};
 
 /// The family.
-pub(super) const FAMILY: Family = Family {
+pub(crate) const FAMILY: Family = Family {
     name: "pause",
     what: "a node is paused, as by SIGSTOP or a pause of its virtual machine",
     counter: "node: pauses",

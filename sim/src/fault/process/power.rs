@@ -1,9 +1,10 @@
 //! Power loss: unsynced data is lost, survives, or is torn.
 
-use super::{Chance, DataLoss, Family, Kind};
+use crate::fault::{Chance, Family, Kind};
+use crate::plan::DataLoss;
 
 /// The family.
-pub(super) const FAMILY: Family = Family {
+pub(crate) const FAMILY: Family = Family {
     name: "power",
     what: "a machine loses power; unsynced data and file names may be lost or torn",
     counter: "disk: power losses with unsynced writes",

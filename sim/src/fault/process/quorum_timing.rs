@@ -4,12 +4,11 @@
 use std::time::Duration;
 
 use milena_runtime::select;
+use milena_world::Node;
 
-use super::{Chance, DataLoss, Family, Kind};
-use crate::campaign::Cluster;
-use crate::control_plane::VOTE;
-use crate::node::Node;
-use crate::plan::Args;
+use crate::cluster::{Cluster, VOTE};
+use crate::fault::{Chance, Family, Kind};
+use crate::plan::{Args, DataLoss};
 use crate::probes::{TRUNCATION, VOTERS_CHANGE};
 
 /// The kind.
@@ -22,7 +21,7 @@ const AFTER: &[&str] = &[MOMENTS[0].0, MOMENTS[1].0, MOMENTS[2].0];
 const HOW: &[&str] = &["kill", "power", "cut", "cut-next"];
 
 /// The family.
-pub(super) const FAMILY: Family = Family {
+pub(crate) const FAMILY: Family = Family {
     name: NAME,
     what: "a node crashes or is cut off right after a vote, a change of voters or a truncation of the metadata log",
     counter: "did: quorum-timing",

@@ -1,10 +1,10 @@
 //! A clean stop, as by SIGTERM.
 
-use super::{Chance, DataLoss, Family, Kind};
-use crate::plan::Args;
+use crate::fault::{Chance, Family, Kind};
+use crate::plan::{Args, DataLoss};
 
 /// The family.
-pub(super) const FAMILY: Family = Family {
+pub(crate) const FAMILY: Family = Family {
     name: "stop",
     what: "a node stops cleanly, as by SIGTERM",
     counter: "did: stop",

@@ -3,15 +3,16 @@
 
 use std::time::Duration;
 
-use super::{Chance, DataLoss, Family, Kind};
-use crate::plan::Args;
-use crate::{DiskEffect, DiskFault, DiskOp};
+use milena_world::{DiskEffect, DiskFault, DiskOp};
+
+use crate::fault::{Chance, Family, Kind};
+use crate::plan::{Args, DataLoss};
 
 /// A sync of records is usually under way within this time.
 const UNDER_WAY: Duration = Duration::from_millis(100);
 
 /// The family.
-pub(super) const FAMILY: Family = Family {
+pub(crate) const FAMILY: Family = Family {
     name: "stop-power",
     what: "a node stops cleanly while a sync is slow, and the power fails during the stop or soon after",
     counter: "did: stop-power",

@@ -2,15 +2,16 @@
 //! that was just elected is lost before it has written anything, or with records that no other node has (KIP-279,
 //! KAFKA-7128, KAFKA-7415, KAFKA-12619).
 
-use super::{Chance, DataLoss, Family, FaultSchedule, Kind};
-use crate::node::Node;
-use crate::plan::Args;
+use milena_world::Node;
+
+use crate::fault::{Chance, Family, FaultSchedule, Kind};
+use crate::plan::{Args, DataLoss};
 
 /// The kind.
 const NAME: &str = "relay";
 
 /// The family.
-pub(super) const FAMILY: Family = Family {
+pub(crate) const FAMILY: Family = Family {
     name: NAME,
     what: "nodes are killed or cut off one after the other, in quick succession",
     counter: "did: relay",

@@ -6,14 +6,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use milena_types::Offset;
 
-use super::anomaly::{Fate, History, Step, Transaction, Value, find};
-use super::trimmed::Trimmed;
-use super::{Observation, Oracle, ReadRecord, Rule, WITHIN_PROMISES};
-use crate::plan::{Mode, Plan};
-use crate::workload::{PlanPartition, RecordId};
+use super::{Fate, History, Step, Transaction, Value, find};
+use crate::observation::{Observation, ReadRecord, RecordId};
+use crate::oracle::trimmed::Trimmed;
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
+use crate::plan::{Mode, Plan, PlanPartition};
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "anomalies",
     promise: "The history of a run has none of the anomalies that Jepsen's checker for Kafka finds",
     guarantees: &["E6", "L9", "I1", "X9", "G8"],
@@ -22,7 +22,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     Box::new(Anomalies::new(plan))
 }
 
@@ -131,8 +131,8 @@ impl Oracle for Anomalies {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     fn followed(records: Vec<ReadRecord>) -> Observation {
         let mut seen = fetched(records);

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use milena_types::Offset;
 
 use super::{Check, Fate, Found, History, Logs, Step, Value, found};
-use crate::workload::PlanPartition;
+use crate::plan::PlanPartition;
 
 pub(super) const CHECK: Check = Check { anomalies: &["G1c", "G2"], find };
 
@@ -111,8 +111,8 @@ fn cycle(edges: &BTreeSet<(usize, usize)>) -> Option<Vec<usize>> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::hand::*;
     use super::*;
+    use crate::oracle::anomaly::hand::*;
 
     #[test]
     fn two_transactions_that_read_each_other_are_a_cycle() {

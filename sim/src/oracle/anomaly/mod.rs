@@ -3,6 +3,7 @@
 //! a transaction of one step. Pure: a history comes from a run or a test. Simulated clients have no transactions
 //! yet, so these anomalies are only tested with constructed histories.
 
+pub(super) mod anomalies;
 mod cycles;
 mod polls;
 mod records;
@@ -12,7 +13,7 @@ use std::collections::BTreeMap;
 
 use milena_types::Offset;
 
-use crate::workload::PlanPartition;
+use crate::plan::PlanPartition;
 
 /// A value, unique in its history.
 pub type Value = u64;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use milena_types::Offset;
 
 use super::{Check, Found, History, Logs, Step, found};
-use crate::workload::PlanPartition;
+use crate::plan::PlanPartition;
 
 pub(super) const CHECK: Check =
     Check { anomalies: &["poll-skip", "nonmonotonic-poll", "int-poll-skip", "int-nonmonotonic-poll"], find };
@@ -54,10 +54,10 @@ fn judge(
 
 #[cfg(test)]
 mod tests {
-    use super::super::hand::*;
     use super::*;
+    use crate::oracle::anomaly::hand::*;
 
-    fn other() -> super::super::Transaction {
+    fn other() -> crate::oracle::anomaly::Transaction {
         done(9, vec![poll(A, &[(0, 1), (1, 2), (2, 3)])])
     }
 

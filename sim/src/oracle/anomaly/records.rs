@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use milena_types::Offset;
 
 use super::{Check, Fate, Found, History, Logs, Step, Value, found};
-use crate::workload::PlanPartition;
+use crate::plan::PlanPartition;
 
 pub(super) const CHECK: Check = Check {
     anomalies: &["lost-write", "unseen", "duplicate", "inconsistent-offsets", "G1a", "precommitted-read"],
@@ -112,8 +112,8 @@ fn seen_too_early(history: &History, wrong: &mut Vec<Found>) {
 
 #[cfg(test)]
 mod tests {
-    use super::super::hand::*;
     use super::*;
+    use crate::oracle::anomaly::hand::*;
 
     #[test]
     fn a_write_that_every_poll_skips_is_lost() {

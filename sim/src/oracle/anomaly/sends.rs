@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use milena_types::Offset;
 
 use super::{Check, Fate, Found, History, Logs, Step, found};
-use crate::workload::PlanPartition;
+use crate::plan::PlanPartition;
 
 pub(super) const CHECK: Check =
     Check { anomalies: &["nonmonotonic-send", "int-nonmonotonic-send", "int-send-skip"], find };
@@ -39,7 +39,7 @@ fn find(history: &History, logs: &Logs) -> Vec<Found> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::hand::*;
+    use crate::oracle::anomaly::hand::*;
 
     #[test]
     fn a_changed_order_between_transactions_is_found_for_ordered_sends() {

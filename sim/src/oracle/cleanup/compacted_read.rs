@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 
 use milena_types::Offset;
 
-use super::{KeyedRecord, Observation, Oracle, Rule, WITHIN_PROMISES};
+use crate::observation::{KeyedRecord, Observation};
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::Plan;
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "compacted-read",
     promise: "A compacted log keeps offsets and order, and has only records that were sent",
     guarantees: &["L16", "L1"],
@@ -18,7 +19,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(_: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
     Box::new(CompactedRead::default())
 }
 
@@ -88,8 +89,8 @@ impl Oracle for CompactedRead {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     #[test]
     fn moved_reordered_and_invented_records_are_reported() {

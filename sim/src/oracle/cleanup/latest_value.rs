@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use milena_types::Offset;
 
-use super::leaders::Leaders;
-use super::{KeyedRecord, Observation, Oracle, Rule, WITHIN_PROMISES};
+use crate::observation::{KeyedRecord, Observation};
+use crate::oracle::leaders::Leaders;
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::Plan;
-use crate::workload::retention_ms;
+use crate::plan::act::retention_ms;
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "latest-value",
     promise: "Compaction keeps the newest record of every key, and tombstones for `delete.retention.ms`",
     guarantees: &["L16"],
@@ -21,7 +22,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     // if clocks jump, the age of a tombstone is unknown
     let jumps = plan.faults.iter().any(|fault| fault.kind.starts_with("clock"));
     let retention = if jumps { 0 } else { retention_ms(plan).unwrap_or(0) };
@@ -128,8 +129,8 @@ impl Oracle for LatestValue {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     fn read(records: Vec<KeyedRecord>) -> Observation {
         Observation::KeyedRead { asked: 100, at: Duration::ZERO, end: Offset(9), records }

@@ -6,14 +6,14 @@ use std::collections::BTreeMap;
 
 use milena_types::Offset;
 
-use super::leaders::Leaders;
-use super::trimmed::Trimmed;
-use super::{Observation, Oracle, Rule, WITHIN_PROMISES};
-use crate::plan::Plan;
-use crate::workload::PlanPartition;
+use crate::observation::Observation;
+use crate::oracle::leaders::Leaders;
+use crate::oracle::trimmed::Trimmed;
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
+use crate::plan::{Plan, PlanPartition};
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "log-start",
     promise: "The log start never goes back, rises only by request or retention, and is never above the high watermark",
     guarantees: &["L17"],
@@ -22,7 +22,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     let leaders = Leaders::new(plan);
     Box::new(LogStart {
         is_cluster: plan.nodes > 1,
@@ -94,8 +94,8 @@ impl Oracle for LogStart {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     fn start(asked: u64, offset: i64) -> Observation {
         Observation::LogStart { tp: TP, asked, offset: Offset(offset), at: Default::default() }

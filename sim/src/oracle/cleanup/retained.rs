@@ -6,15 +6,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use milena_types::{Offset, Timestamp};
+use milena_world::EPOCH_MS;
 
-use super::{LogBatch, Observation, Oracle, Rule, WITHIN_PROMISES};
-use crate::EPOCH_MS;
-use crate::fault::DataLoss;
-use crate::plan::{Last, Plan};
-use crate::workload::PlanPartition;
+use crate::observation::{LogBatch, Observation};
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
+use crate::plan::{DataLoss, Last, Plan, PlanPartition};
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "retained",
     promise: "Retention deletes no record that is younger than `retention.ms`, and leaves at least `retention.bytes`",
     guarantees: &["L17"],
@@ -23,7 +22,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     // if clocks jump, the age of records is unknown
     let is_steady = !plan.faults.iter().any(|fault| fault.kind.starts_with("clock"));
     // records at the end that a crash or a replaced leader lost were still there when retention deleted the first ones
@@ -116,9 +115,9 @@ impl Oracle for Retained {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
-    use crate::oracle::ReadRecord;
+    use crate::observation::ReadRecord;
+    use crate::oracle::history::*;
     use crate::plan::Args;
 
     /// The oracles that report an error if topic 0 has the limit `key`=100.

@@ -7,11 +7,12 @@ use std::collections::BTreeMap;
 
 use milena_types::Offset;
 
-use super::{Observation, OfRegister, Oracle, Rule, WITHIN_PROMISES};
+use crate::observation::{Observation, OfRegister};
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::Plan;
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "committed-offset",
     promise: "An acknowledged commit of an offset is fetched until a newer one replaces it",
     guarantees: &["G6"],
@@ -20,7 +21,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     Box::new(CommittedOffset { groups: BTreeMap::new(), may_expire: plan.offsets_expire() })
 }
 
@@ -99,8 +100,8 @@ impl Oracle for CommittedOffset {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     fn of(what: OfRegister) -> Observation {
         Observation::Register { group: 0, what }

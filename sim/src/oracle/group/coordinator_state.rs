@@ -1,11 +1,12 @@
 //! The state that a group coordinator serves is what the records of its partition add up to (G11), however often it was
 //! loaded and compacted.
 
-use super::{Observation, OfGroup, Oracle, Rule, WITHIN_PROMISES};
+use crate::observation::{Observation, OfGroup};
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::Plan;
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "coordinator-state",
     promise: "A group coordinator has the members and offsets that the records of its partition add up to",
     guarantees: &["G11"],
@@ -14,7 +15,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(_: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
     Box::new(CoordinatorState)
 }
 
@@ -36,8 +37,8 @@ impl Oracle for CoordinatorState {
 mod tests {
     use milena_types::Offset;
 
-    use super::super::history::*;
-    use super::super::{GroupState, Observation, OfGroup};
+    use crate::observation::{GroupState, Observation, OfGroup};
+    use crate::oracle::history::*;
 
     #[test]
     fn another_state_than_that_of_the_records_is_reported() {

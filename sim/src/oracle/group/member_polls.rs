@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 
 use milena_types::Offset;
 
-use super::trimmed::Trimmed;
-use super::{MemberId, Observation, OfMember, Oracle, Rule, WITHIN_PROMISES};
-use crate::plan::Plan;
-use crate::workload::{PlanPartition, RecordId};
+use crate::observation::{MemberId, Observation, OfMember, RecordId};
+use crate::oracle::trimmed::Trimmed;
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
+use crate::plan::{Plan, PlanPartition};
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "member-polls",
     promise: "A member of a group gets the records of its partitions in order and without a gap, and no others",
     guarantees: &["G8"],
@@ -20,7 +20,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     Box::new(MemberPolls { assigned: BTreeMap::new(), gaps: Vec::new(), trimmed: Trimmed::new(plan) })
 }
 
@@ -54,7 +54,7 @@ impl MemberPolls {
         Ok(())
     }
 
-    fn judge(&self, tp: PlanPartition, records: &[super::ReadRecord]) -> Result<(), String> {
+    fn judge(&self, tp: PlanPartition, records: &[crate::observation::ReadRecord]) -> Result<(), String> {
         for (id, _, last, next) in self.gaps.iter().filter(|gap| gap.1 == tp) {
             let is_left_out =
                 |offset: Offset| offset > *last && offset < *next && !self.trimmed.may_be_gone(tp, offset);
@@ -87,8 +87,8 @@ impl Oracle for MemberPolls {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     const ID: MemberId = MemberId { group: 0, process: 1, instance: 0 };
 

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 
 use milena_types::Offset;
 
-use super::trimmed::Trimmed;
-use super::{MemberId, Observation, OfGroup, OfMember, Oracle, Rule, WITHIN_PROMISES};
-use crate::plan::Plan;
-use crate::workload::{MemberPlan, PlanPartition, RecordId};
+use crate::observation::{MemberId, Observation, OfGroup, OfMember, RecordId};
+use crate::oracle::trimmed::Trimmed;
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
+use crate::plan::{Plan, PlanPartition};
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "missed-by-group",
     promise: "A group that has committed the end of a partition has processed every record before",
     guarantees: &["G7"],
@@ -20,7 +20,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     Box::new(MissedByGroup {
         got: BTreeMap::new(),
         processed: BTreeMap::new(),
@@ -71,7 +71,7 @@ impl Oracle for MissedByGroup {
             }
             Observation::Member { id, what: OfMember::Processed { tp } } => {
                 let got = self.got.remove(&(*id, *tp)).unwrap_or_default();
-                self.processed.entry((MemberPlan::group_id(id.group), *tp)).or_default().extend(got);
+                self.processed.entry((Plan::group_id(id.group), *tp)).or_default().extend(got);
             }
             Observation::ReadAll { tp, records, .. } => {
                 let all = records.iter().map(|record| {
@@ -90,8 +90,8 @@ impl Oracle for MissedByGroup {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     const ID: MemberId = MemberId { group: 0, process: 1, instance: 0 };
 

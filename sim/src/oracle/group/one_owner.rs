@@ -3,12 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use super::{MemberId, Observation, OfMember, Oracle, Rule, WITHIN_PROMISES};
-use crate::plan::Plan;
-use crate::workload::PlanPartition;
+use crate::observation::{MemberId, Observation, OfMember};
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
+use crate::plan::{Plan, PlanPartition};
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "one-owner",
     promise: "In one generation of a consumer group, only one member gets records of a partition",
     guarantees: &["G1"],
@@ -17,7 +17,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     Box::new(OneOwner {
         owners: BTreeMap::new(),
         may_restart: plan.offsets_expire() || plan.mixes_protocols(),
@@ -55,8 +55,8 @@ impl Oracle for OneOwner {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     fn got(process: u32, instance: u16, generation: i32) -> Observation {
         let what = OfMember::Got { tp: TP, generation: Some(generation), records: vec![] };

@@ -5,11 +5,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Observation, OfGroup, Oracle, Rule, WITHIN_PROMISES};
+use crate::observation::{DescribedMember, Observation, OfGroup, OfHeartbeats};
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::Plan;
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "reconciliation",
     promise: "In a KIP-848 group a partition has one owner and one target, epochs are never forgotten, and late commits are refused",
     guarantees: &["G1", "G2", "G3", "G4", "G5"],
@@ -17,37 +18,8 @@ pub(super) const RULE: Rule = Rule {
     holds: WITHIN_PROMISES,
 };
 
-/// What the members of the operation `heartbeats` see. Partitions are those of the first topic.
-#[derive(Clone, PartialEq, Eq, Debug)]
-#[allow(missing_docs, reason = "the variants describe their fields")]
-pub enum OfHeartbeats {
-    /// A heartbeat that was sent at the time `asked` has succeeded. The member now has this epoch and these partitions.
-    Answered { member: String, asked: u64, epoch: i32, owned: BTreeSet<i32> },
-    /// The member owns only these partitions from now on.
-    Revoked { member: String, owned: BTreeSet<i32> },
-    /// A heartbeat got no response, and may arrive after later ones.
-    Unanswered { member: String },
-    /// The coordinator does not accept the member's epoch.
-    Fenced { member: String },
-    /// The member has committed for a revoked partition with the epoch from before the revocation.
-    LateCommit { member: String, partition: i32, is_accepted: bool },
-    /// The group according to its coordinator. It is at rest if it is stable or empty.
-    Described { is_at_rest: bool, epoch: i32, assignment_epoch: i32, members: Vec<DescribedMember> },
-}
-
-/// A member according to its coordinator.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct DescribedMember {
-    /// Its epoch.
-    pub epoch: i32,
-    /// Its partitions, with those that it must revoke.
-    pub owned: BTreeSet<i32>,
-    /// Its part of the target assignment.
-    pub target: BTreeSet<i32>,
-}
-
 /// Creates it for a run of a plan.
-pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     let partitions = plan.partitions().filter(|tp| tp.topic == 0).map(|tp| i32::from(tp.partition)).collect();
     Box::new(Reconciliation { partitions, ..Reconciliation::default() })
 }
@@ -162,8 +134,8 @@ impl Oracle for Reconciliation {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     fn broken(history: &[OfHeartbeats]) -> Vec<&'static str> {
         let seen = |what: &OfHeartbeats| Observation::Group {

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use milena_types::{LeaderEpoch, Offset};
 
-use super::observation::OfMetadata;
-use super::{Observation, Oracle, Rule, WITHIN_PROMISES};
+use crate::observation::{Observation, OfMetadata};
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::Plan;
 
 /// Its description.
@@ -19,7 +19,7 @@ pub(crate) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(_: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
     Box::new(MetadataAgrees::default())
 }
 
@@ -51,8 +51,8 @@ impl Oracle for MetadataAgrees {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     fn read(process: &str, what: OfMetadata) -> Observation {
         Observation::Metadata { process: process.to_owned(), what }

@@ -2,8 +2,8 @@
 //! is possible, ISR and ELR are disjoint sets of replicas, and no fenced broker is in an ISR (L11, L12, C9). Partition
 //! epochs count the changes, and a request that is based on an older one is refused (C10).
 
-use super::observation::OfMetadata;
-use super::{Observation, Oracle, Rule, WITHIN_PROMISES};
+use crate::observation::{Observation, OfMetadata};
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::Plan;
 
 /// Its description.
@@ -16,7 +16,7 @@ pub(crate) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(_: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
     Box::new(MetadataSound)
 }
 
@@ -47,8 +47,8 @@ impl Oracle for MetadataSound {
 mod tests {
     use milena_types::{Offset, PartitionEpoch};
 
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     #[test]
     fn invalid_metadata_is_reported() {

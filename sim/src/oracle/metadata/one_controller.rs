@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use milena_types::LeaderEpoch;
 
-use super::observation::OfMetadata;
-use super::{Observation, Oracle, Rule, WITHIN_PROMISES};
+use crate::observation::{Observation, OfMetadata};
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::Plan;
 
 /// Its description.
@@ -18,7 +18,7 @@ pub(crate) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(_: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
     Box::new(OneController::default())
 }
 
@@ -41,8 +41,8 @@ impl Oracle for OneController {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     #[test]
     fn a_second_leader_of_an_epoch_is_reported() {

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 
 use milena_types::{LeaderEpoch, Offset};
 
-use super::{Observation, Oracle, Rule, WITHIN_PROMISES};
+use crate::observation::Observation;
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::Plan;
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "quorum-back",
     promise: "The epoch and the high watermark of the metadata quorum never fall",
     guarantees: &["C2"],
@@ -17,7 +18,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(_: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
     Box::new(QuorumBack::default())
 }
 
@@ -51,8 +52,8 @@ impl Oracle for QuorumBack {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     #[test]
     fn a_fallen_epoch_or_high_watermark_is_reported() {

@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use milena_types::{LeaderEpoch, NodeId, Offset};
 
-use super::{Observation, OfVoter, Oracle, Rule, WITHIN_PROMISES};
+use crate::observation::{Observation, OfVoter};
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::Plan;
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "quorum-majority",
     promise: "A leader of the metadata quorum commits with a majority of the voters that the log names, and resigns without one",
     guarantees: &["C3", "C13", "C14"],
@@ -23,7 +24,7 @@ pub(super) const RULE: Rule = Rule {
 const FETCH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     let fetch_timeout = plan.longest("controller.quorum.fetch.timeout.ms", FETCH_TIMEOUT);
     // a leader resigns after one and a half timeouts, and its clock may be slow
     Box::new(QuorumMajority { resigns_within: Some(fetch_timeout * 2), ..QuorumMajority::default() })
@@ -87,8 +88,8 @@ impl Oracle for QuorumMajority {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     const EPOCH: LeaderEpoch = LeaderEpoch(3);
 

@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 
 use milena_types::{LeaderEpoch, NodeId};
 
-use super::{Ballot, Observation, OfVoter, Oracle, Rule, WITHIN_PROMISES};
+use crate::observation::{Ballot, Observation, OfVoter};
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::Plan;
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "vote-kept",
     promise: "The epoch and the vote that a node tells its peers are on disk, and hold after a restart",
     guarantees: &["C1", "C2"],
@@ -18,7 +19,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(_: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
     Box::new(VoteKept::default())
 }
 
@@ -56,8 +57,8 @@ impl Oracle for VoteKept {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     fn said(start: u64, said: (i32, Option<i32>), saved: (i32, Option<i32>)) -> Observation {
         let of =

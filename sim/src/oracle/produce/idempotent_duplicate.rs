@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use milena_types::Offset;
 
-use super::{Observation, Oracle, ReadRecord, Rule, WITHIN_PROMISES};
-use crate::plan::{Mode, Plan};
-use crate::workload::{PlanPartition, RecordId};
+use crate::observation::{Observation, ReadRecord, RecordId};
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
+use crate::plan::{Mode, Plan, PlanPartition};
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "idempotent-duplicate",
     promise: "A record of an idempotent producer is in the log at most once",
     guarantees: &["I1", "E6 duplicate"],
@@ -18,7 +18,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     Box::new(IdempotentDuplicate::new(plan))
 }
 
@@ -68,7 +68,7 @@ impl Oracle for IdempotentDuplicate {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
+    use crate::oracle::history::*;
 
     #[test]
     fn a_second_copy_is_reported_for_idempotent_producers_only() {

@@ -7,12 +7,12 @@ use milena_types::{Offset, ProducerEpoch, ProducerId, Sequence};
 
 use super::idempotent_duplicate::idempotent;
 use super::order::first_appearances_in_order;
-use super::{LogBatch, Observation, Oracle, Rule, WITHIN_PROMISES};
-use crate::plan::Plan;
-use crate::workload::{PlanPartition, RecordId};
+use crate::observation::{LogBatch, Observation, RecordId};
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
+use crate::plan::{Plan, PlanPartition};
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "idempotent-order",
     promise: "Records of an idempotent producer are in the order of sending, and their sequences have no gap",
     guarantees: &["I1", "X9"],
@@ -21,7 +21,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     Box::new(IdempotentOrder::new(plan))
 }
 
@@ -95,8 +95,8 @@ impl Oracle for IdempotentOrder {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     #[test]
     fn a_changed_order_is_reported() {

@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use milena_types::Offset;
 
-use super::{Observation, Oracle, ReadRecord, Rule, UNLESS_DISKS_LOST};
-use crate::plan::{Mode, Plan};
-use crate::workload::{PlanPartition, RecordId};
+use crate::observation::{Observation, ReadRecord, RecordId};
+use crate::oracle::{Oracle, Rule, UNLESS_DISKS_LOST};
+use crate::plan::{Mode, Plan, PlanPartition};
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "order",
     promise: "With one request in flight, acknowledged records are in the order of sending",
     guarantees: &["X9", "E6 nonmonotonic-send"],
@@ -19,7 +19,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     Box::new(Order::new(plan))
 }
 
@@ -100,7 +100,7 @@ impl Oracle for Order {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
+    use crate::oracle::history::*;
 
     #[test]
     fn a_changed_order_is_reported_for_one_request_in_flight() {

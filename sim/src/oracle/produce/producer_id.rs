@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 
 use milena_types::ProducerId;
 
-use super::{Observation, Oracle, Rule, UNLESS_CORRUPTED};
+use crate::observation::Observation;
+use crate::oracle::{Oracle, Rule, UNLESS_CORRUPTED};
 use crate::plan::Plan;
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "producer-id-shared",
     promise: "A producer id is never given out twice",
     guarantees: &["I3"],
@@ -17,7 +18,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(_: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
     Box::new(ProducerIdShared::default())
 }
 
@@ -44,8 +45,8 @@ impl Oracle for ProducerIdShared {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     #[test]
     fn two_producers_with_one_id_are_reported() {

@@ -3,11 +3,12 @@
 
 use milena_types::ErrorCode;
 
-use super::{ALWAYS, Observation, Oracle, Rule};
+use crate::observation::Observation;
+use crate::oracle::{ALWAYS, Oracle, Rule};
 use crate::plan::Plan;
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "refusals",
     promise: "A batch that Kafka rejects is rejected with the same error code",
     guarantees: &["D5"],
@@ -16,7 +17,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(_: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
     Box::new(Refusals)
 }
 
@@ -41,8 +42,8 @@ impl Oracle for Refusals {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     #[test]
     fn a_wrong_reply_to_an_invalid_batch_is_reported() {

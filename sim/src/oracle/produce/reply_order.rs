@@ -1,11 +1,12 @@
 //! Replies on a connection have the order of its requests (D4), whatever their correlation ids are: a client that
 //! pipelines takes each reply for the answer to its oldest request.
 
-use super::{ALWAYS, Observation, Oracle, Rule};
+use crate::observation::Observation;
+use crate::oracle::{ALWAYS, Oracle, Rule};
 use crate::plan::Plan;
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "reply-order",
     promise: "Replies on a connection have the order of its requests",
     guarantees: &["D4"],
@@ -14,7 +15,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(_: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
     Box::new(ReplyOrder)
 }
 
@@ -33,8 +34,8 @@ impl Oracle for ReplyOrder {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     #[test]
     fn reordered_replies_are_reported() {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Awaited, Stall};
+use crate::observation::{Awaited, Stall};
 
 /// How long any wait may last without a fault: some round trips and syncs, a client's longest backoff, and a follower's.
 const LIMIT: Duration = Duration::from_secs(2);
@@ -119,8 +119,8 @@ impl Disruptions {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::TP;
     use super::*;
+    use crate::oracle::history::TP;
 
     fn seconds(count: u64) -> Duration {
         Duration::from_secs(count)

@@ -4,11 +4,12 @@
 
 use std::ops::Range;
 
-use super::{Observation, Oracle, Rule, WITHIN_PROMISES};
+use crate::observation::Observation;
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::{PROBES, Plan};
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "liveness",
     promise: "Once all faults are repaired, everything makes progress within a time limit",
     guarantees: &["C12", "L8", "D3", "G10", "X7"],
@@ -17,7 +18,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     Box::new(Liveness { probes: plan.probe(0)..plan.probe(PROBES) })
 }
 
@@ -40,8 +41,8 @@ impl Oracle for Liveness {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     #[test]
     fn a_stuck_operation_is_reported() {

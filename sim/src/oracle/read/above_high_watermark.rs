@@ -1,11 +1,11 @@
 //! Consumers get no record at or above the high watermark (L7): neither the one in the reply nor the broker's own.
 
-use super::{ALWAYS, Observation, Oracle, Rule};
-use crate::fault::Damage;
-use crate::plan::Plan;
+use crate::observation::Observation;
+use crate::oracle::{ALWAYS, Oracle, Rule};
+use crate::plan::{Damage, Plan};
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "above-high-watermark",
     promise: "Consumers get no record at or above the high watermark",
     guarantees: &["L7"],
@@ -14,7 +14,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     Box::new(AboveHighWatermark { plan: plan.clone() })
 }
 
@@ -45,8 +45,8 @@ impl Oracle for AboveHighWatermark {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     #[test]
     fn a_record_above_the_high_watermark_is_reported() {

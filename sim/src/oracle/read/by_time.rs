@@ -6,14 +6,14 @@ use std::collections::BTreeMap;
 
 use milena_types::{Offset, Timestamp};
 
-use super::leaders::Leaders;
-use super::trimmed::Trimmed;
-use super::{Observation, Oracle, ReadRecord, Rule, WITHIN_PROMISES, Wanted};
-use crate::plan::Plan;
-use crate::workload::PlanPartition;
+use crate::observation::{Observation, ReadRecord, Wanted};
+use crate::oracle::leaders::Leaders;
+use crate::oracle::trimmed::Trimmed;
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
+use crate::plan::{Plan, PlanPartition};
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "by-time",
     promise: "ListOffsets by time skips no readable record that is new enough, and returns the timestamp of the record that it names",
     guarantees: &["D7"],
@@ -22,7 +22,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     Box::new(ByTime { trimmed: Trimmed::new(plan), leaders: Leaders::new(plan), partitions: BTreeMap::new() })
 }
 
@@ -115,8 +115,8 @@ impl Oracle for ByTime {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     /// Reads records with these timestamps, from offset 0 on.
     fn read(times: &[i64]) -> Observation {

@@ -6,12 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use milena_types::Offset;
 
-use super::{ALWAYS, Observation, Oracle, ReadRecord, Rule};
-use crate::plan::Plan;
-use crate::workload::{PlanPartition, RecordId};
+use crate::observation::{Observation, ReadRecord, RecordId};
+use crate::oracle::{ALWAYS, Oracle, Rule};
+use crate::plan::{Plan, PlanPartition};
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "invented",
     promise: "Reads return only records that were sent to this partition, unless the disk itself misplaced a batch",
     guarantees: &["L9", "E6 wrong-topic"],
@@ -20,7 +20,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(_: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
     Box::new(Invented::default())
 }
 
@@ -83,12 +83,12 @@ impl Oracle for Invented {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
-    use crate::oracle::{Observation, ReadRecord};
-    use crate::workload::PlanPartition;
+    use crate::observation::{Observation, ReadRecord};
+    use crate::oracle::history::*;
+    use crate::plan::PlanPartition;
 
     /// A record that is read from a partition to which it was not sent.
-    fn misplaced(offset: i64, id: crate::workload::RecordId) -> ReadRecord {
+    fn misplaced(offset: i64, id: crate::observation::RecordId) -> ReadRecord {
         let mut misplaced = at(offset, id);
         misplaced.payload.as_mut().unwrap().tp = PlanPartition { topic: 0, partition: 1 };
         misplaced

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use milena_types::Offset;
 
-use super::leaders::Leaders;
-use super::{Observation, Oracle, Rule, WITHIN_PROMISES};
-use crate::plan::Plan;
-use crate::workload::PlanPartition;
+use crate::observation::Observation;
+use crate::oracle::leaders::Leaders;
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
+use crate::plan::{Plan, PlanPartition};
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "latest-back",
     promise: "The latest offset and the high watermark never go back for clients",
     guarantees: &["L6"],
@@ -19,7 +19,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     Box::new(LatestBack {
         is_cluster: plan.nodes > 1,
         leaders: Leaders::new(plan),
@@ -77,8 +77,8 @@ impl Oracle for LatestBack {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     fn latest(asked: u64, offset: i64) -> Observation {
         Observation::Latest { tp: TP, asked, offset: Offset(offset) }

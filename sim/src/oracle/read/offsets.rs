@@ -1,10 +1,11 @@
 //! The offsets that a fetch returns are contiguous (L1, E6 int-poll-skip): no record is skipped or repeated.
 
-use super::{ALWAYS, Observation, Oracle, Rule};
+use crate::observation::Observation;
+use crate::oracle::{ALWAYS, Oracle, Rule};
 use crate::plan::Plan;
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "offsets",
     promise: "A fetch returns every offset from the requested one on",
     guarantees: &["L1"],
@@ -13,7 +14,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(_: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
     Box::new(Offsets)
 }
 
@@ -43,7 +44,7 @@ impl Oracle for Offsets {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
+    use crate::oracle::history::*;
 
     #[test]
     fn a_skipped_offset_is_reported() {

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 
 use milena_types::Offset;
 
-use super::trimmed::Trimmed;
-use super::{Observation, Oracle, ReadRecord, Rule, WITHIN_PROMISES};
-use crate::plan::Plan;
-use crate::workload::PlanPartition;
+use crate::observation::{Observation, ReadRecord};
+use crate::oracle::trimmed::Trimmed;
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
+use crate::plan::{Plan, PlanPartition};
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "repeatable-read",
     promise: "Reading an offset again returns the same bytes, until the record is deleted",
     guarantees: &["L9", "E6 inconsistent-offsets"],
@@ -20,7 +20,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     Box::new(RepeatableRead { trimmed: Trimmed::new(plan), read: BTreeMap::new() })
 }
 
@@ -82,8 +82,8 @@ impl Oracle for RepeatableRead {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     #[test]
     fn another_record_at_an_offset_is_reported() {

@@ -1,11 +1,12 @@
 //! Every replica in the ISR or ELR has all committed records (L4), because the leader waits for all replicas in the
 //! ISR (L5). So the next leader lacks nothing (L3).
 
-use super::{Observation, Oracle, Rule, WITHIN_PROMISES};
+use crate::observation::Observation;
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::Plan;
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "in-sync",
     promise: "A replica in the ISR or ELR has all records below its leader's high watermark",
     guarantees: &["L3", "L4", "L5"],
@@ -14,7 +15,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(_: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
     Box::new(InSync)
 }
 
@@ -43,9 +44,9 @@ impl Oracle for InSync {
 mod tests {
     use milena_types::Offset;
 
-    use super::super::history::*;
-    use super::super::observation::Counted;
     use super::*;
+    use crate::observation::Counted;
+    use crate::oracle::history::*;
 
     fn standing(log_end: i64, passed_over: &[i32]) -> Observation {
         Observation::Standing {

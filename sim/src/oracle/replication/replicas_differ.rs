@@ -1,10 +1,11 @@
 //! Replicas have the same batches, byte for byte (L2), once all faults are repaired and replication has caught up.
 
-use super::{ALWAYS, Observation, Oracle, Rule};
+use crate::observation::Observation;
+use crate::oracle::{ALWAYS, Oracle, Rule};
 use crate::plan::Plan;
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "replicas-differ",
     promise: "Two replicas that have a batch have the same bytes",
     guarantees: &["L2"],
@@ -13,7 +14,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(_: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
     Box::new(ReplicasDiffer)
 }
 
@@ -42,8 +43,8 @@ impl Oracle for ReplicasDiffer {
 mod tests {
     use milena_types::Offset;
 
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     fn replicas(logs: [&[(i64, u64)]; 2]) -> Observation {
         let log = |log: &[(i64, u64)]| log.iter().map(|(offset, bytes)| (Offset(*offset), *bytes)).collect();

@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use milena_types::Offset;
 
-use super::trimmed::Trimmed;
-use super::{Observation, Oracle, ReadRecord, Rule, WITHIN_PROMISES};
-use crate::plan::Plan;
-use crate::workload::{PlanPartition, RecordId};
+use crate::observation::{Observation, ReadRecord, RecordId};
+use crate::oracle::trimmed::Trimmed;
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
+use crate::plan::{Plan, PlanPartition};
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "acknowledged-lost",
     promise: "No record that was acknowledged with acks=all or 1 is missing, unless it was deleted",
     guarantees: &["L8", "E6 lost-write", "E6 unseen"],
@@ -20,7 +20,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     let (at, somewhere) = Default::default();
     Box::new(AcknowledgedLost { trimmed: Trimmed::new(plan), at, somewhere })
 }
@@ -123,8 +123,8 @@ impl Oracle for AcknowledgedLost {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     #[test]
     fn a_lost_record_is_reported() {

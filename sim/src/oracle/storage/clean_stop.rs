@@ -1,11 +1,12 @@
 //! After a clean stop the next start does not read the logs but trusts their recovery points. So a stop may only be
 //! marked as clean if each log ends at its recovery point, and not if a log could not be opened (KAFKA-15375).
 
-use super::{Observation, Oracle, Rule, WITHIN_PROMISES};
+use crate::observation::Observation;
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::Plan;
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "clean-stop",
     promise: "A stop is marked as clean only if every log ends at its recovery point",
     guarantees: &["L15"],
@@ -14,7 +15,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(_: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
     Box::new(CleanStop)
 }
 
@@ -33,8 +34,8 @@ impl Oracle for CleanStop {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
     use milena_types::Offset;
 
     #[test]

@@ -7,14 +7,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use milena_types::Offset;
 
-use super::leaders::Leaders;
-use super::trimmed::Trimmed;
-use super::{Observation, Oracle, Rot, Rule, UNLESS_DISKS_LOST};
-use crate::plan::Plan;
-use crate::workload::{PlanPartition, RecordId};
+use crate::observation::{Observation, RecordId, Rot};
+use crate::oracle::leaders::Leaders;
+use crate::oracle::trimmed::Trimmed;
+use crate::oracle::{Oracle, Rule, UNLESS_DISKS_LOST};
+use crate::plan::{Plan, PlanPartition};
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "cut-in-silence",
     promise: "Acknowledged records below the recovery point are there, or their partition answers with an error, even if files are corrupted",
     guarantees: &["L8", "L15"],
@@ -23,7 +23,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     Box::new(CutInSilence::new(plan))
 }
 
@@ -117,9 +117,9 @@ impl Oracle for CutInSilence {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
-    use super::super::observation::LogBatch;
     use super::*;
+    use crate::observation::LogBatch;
+    use crate::oracle::history::*;
 
     fn rotted(rot: Rot) -> Observation {
         Observation::Rotted { tp: Some(TP), rot }

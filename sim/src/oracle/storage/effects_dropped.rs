@@ -1,10 +1,11 @@
 //! A future that has begun a disk operation is never dropped; only waits may be.
 
-use super::{ALWAYS, Observation, Oracle, Rule};
+use crate::observation::Observation;
+use crate::oracle::{ALWAYS, Oracle, Rule};
 use crate::plan::Plan;
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "effects-dropped",
     promise: "No disk operation is cancelled while its process runs",
     guarantees: &["D2"],
@@ -13,7 +14,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(_: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
     Box::new(EffectsDropped)
 }
 
@@ -32,8 +33,8 @@ impl Oracle for EffectsDropped {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     #[test]
     fn a_cancelled_operation_is_reported() {

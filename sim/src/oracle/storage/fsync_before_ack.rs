@@ -3,12 +3,13 @@
 
 use std::collections::BTreeSet;
 
-use super::trimmed::Trimmed;
-use super::{Observation, Oracle, Rule, WITHIN_PROMISES};
+use crate::observation::Observation;
+use crate::oracle::trimmed::Trimmed;
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::Plan;
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "fsync-before-ack",
     promise: "When an acknowledgement reaches a client, the records and the names of their files are durable",
     guarantees: &["D1", "L15", "L13"],
@@ -17,7 +18,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     Box::new(FsyncBeforeAck::new(plan))
 }
 
@@ -47,8 +48,8 @@ impl Oracle for FsyncBeforeAck {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
     use milena_types::Offset;
 
     #[test]

@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 use milena_log::epochs::EpochStart;
 use milena_types::{LeaderEpoch, Offset};
 
-use super::trimmed::Trimmed;
-use super::{EpochsKnown, Observation, Oracle, Rule, WITHIN_PROMISES};
-use crate::plan::Plan;
-use crate::workload::PlanPartition;
+use crate::observation::{EpochsKnown, Observation};
+use crate::oracle::trimmed::Trimmed;
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
+use crate::plan::{Plan, PlanPartition};
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "leader-epochs",
     promise: "Leader epochs in the cache, the checkpoint and ListOffsets are those of the batches",
     guarantees: &["L14", "L10"],
@@ -21,7 +21,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     Box::new(LeaderEpochs { trimmed: Trimmed::new(plan), reported: BTreeMap::new() })
 }
 
@@ -120,8 +120,8 @@ impl Oracle for LeaderEpochs {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     fn seen(known: EpochsKnown) -> Observation {
         let batches =

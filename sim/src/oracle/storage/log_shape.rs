@@ -1,11 +1,12 @@
 //! In the files of a log (L1) offsets are contiguous, leader epochs never fall, and every batch is valid. Readers
 //! get valid batches too.
 
-use super::{Observation, Oracle, Rule, UNLESS_CORRUPTED};
+use crate::observation::Observation;
+use crate::oracle::{Oracle, Rule, UNLESS_CORRUPTED};
 use crate::plan::Plan;
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "log-shape",
     promise: "In the files of a log offsets are contiguous, leader epochs never fall, and batches are valid",
     guarantees: &["L1", "L15"],
@@ -14,7 +15,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(_: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
     Box::new(LogShape)
 }
 
@@ -52,8 +53,8 @@ impl Oracle for LogShape {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     #[test]
     fn a_gap_a_fallen_epoch_and_damage_are_reported() {

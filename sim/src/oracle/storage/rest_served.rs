@@ -1,10 +1,11 @@
 //! If only records of topics are corrupted, nodes start and serve everything else.
 
-use super::{ALWAYS, Observation, Oracle, Rule};
+use crate::observation::Observation;
+use crate::oracle::{ALWAYS, Oracle, Rule};
 use crate::plan::Plan;
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "rest-served",
     promise: "Corrupted records of a topic do not keep a node from starting and serving other partitions",
     guarantees: &["C12"],
@@ -13,7 +14,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(_: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
     Box::new(RestServed)
 }
 
@@ -30,8 +31,8 @@ impl Oracle for RestServed {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     #[test]
     fn a_node_that_does_not_start_is_reported() {

@@ -1,11 +1,12 @@
 //! The durable recovery point of a log is never above its durable batches. Recovery trusts it, and would otherwise
 //! treat the log as damaged or lose acknowledged records.
 
-use super::{Observation, Oracle, Rule, WITHIN_PROMISES};
+use crate::observation::Observation;
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::Plan;
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "witness-overclaims",
     promise: "A durable recovery point is never above the durable batches of its log",
     guarantees: &["L15"],
@@ -14,7 +15,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(_: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
     Box::new(WitnessOverclaims)
 }
 
@@ -33,8 +34,8 @@ impl Oracle for WitnessOverclaims {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
     use milena_types::Offset;
 
     #[test]

@@ -9,12 +9,13 @@
 
 use std::collections::BTreeMap;
 
-use super::leaders::Leaders;
-use super::{Keys, Observation, OfConfig, Oracle, Rule, WITHIN_PROMISES};
+use crate::observation::{Keys, Observation, OfConfig};
+use crate::oracle::leaders::Leaders;
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::Plan;
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "altered",
     promise: "A topic's configuration is its last alteration, complete, and never a rejected one",
     guarantees: &["D6", "C8"],
@@ -23,7 +24,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     let begin = |(index, topic): (u16, &crate::plan::Topic)| {
         let initial = topic.config.iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
         (Plan::topic_name(index), Topic { initial, alterations: Vec::new() })
@@ -181,8 +182,8 @@ impl Oracle for Altered {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     fn of(what: OfConfig) -> Observation {
         Observation::Config { topic: "letters".to_owned(), what }

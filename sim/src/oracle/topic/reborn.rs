@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use milena_types::{ErrorCode, Offset, TopicId};
 
-use super::leaders::Leaders;
-use super::{Observation, OfId, Oracle, Rule, WITHIN_PROMISES};
+use crate::observation::{Observation, OfId, RecordId};
+use crate::oracle::leaders::Leaders;
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::Plan;
-use crate::workload::RecordId;
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "reborn",
     promise: "No record, offset or producer state of a deleted topic appears in a new one with its name, and a deleted topic never comes back",
     guarantees: &["L18"],
@@ -20,7 +20,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     Box::new(Reborn {
         brokers: Leaders::of_metadata(plan),
         is_cluster: plan.nodes > 1,
@@ -160,9 +160,9 @@ impl Oracle for Reborn {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
-    use crate::oracle::Shown;
+    use crate::observation::Shown;
+    use crate::oracle::history::*;
 
     fn id(number: u64) -> TopicId {
         TopicId::from_entropy(number, number)

@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use milena_types::TopicId;
 
-use super::{Observation, OfId, Oracle, Rule, Shown, WITHIN_PROMISES};
+use crate::observation::{Observation, OfId, Shown};
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::Plan;
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "topic-lost",
     promise: "A created topic keeps its id and partitions until it is deleted",
     guarantees: &["L8", "C8"],
@@ -17,7 +18,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(_: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
     Box::new(TopicLost::default())
 }
 
@@ -93,8 +94,8 @@ impl Oracle for TopicLost {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::*;
     use super::*;
+    use crate::oracle::history::*;
 
     #[test]
     fn a_missing_or_replaced_topic_is_reported() {

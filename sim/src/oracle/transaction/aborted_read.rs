@@ -3,11 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Observation, OfTransaction, Oracle, Rule, WITHIN_PROMISES};
+use crate::observation::{Observation, OfTransaction};
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::Plan;
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "aborted-read",
     promise: "With read_committed, no record of an aborted or open transaction is read",
     guarantees: &["X2", "X4"],
@@ -16,7 +17,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(_: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
     Box::new(AbortedRead::default())
 }
 
@@ -61,8 +62,8 @@ impl Oracle for AbortedRead {
 
 #[cfg(test)]
 mod tests {
-    use super::super::transaction_observation::history::*;
     use super::*;
+    use crate::oracle::transaction::history::*;
 
     #[test]
     fn records_of_open_and_failed_transactions_are_reported() {

@@ -3,13 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::CommittedRead;
-use super::{Observation, OfTransaction, Oracle, Rule, WITHIN_PROMISES};
-use crate::plan::Plan;
-use crate::workload::PlanPartition;
+use crate::observation::{CommittedRead, Observation, OfTransaction};
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
+use crate::plan::{Plan, PlanPartition};
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "all-or-nothing",
     promise: "All records of a committed transaction are read",
     guarantees: &["X1", "X4", "L16"],
@@ -18,7 +17,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(_: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
     Box::new(AllOrNothing::default())
 }
 
@@ -89,8 +88,8 @@ impl Oracle for AllOrNothing {
 
 #[cfg(test)]
 mod tests {
-    use super::super::transaction_observation::history::*;
     use super::*;
+    use crate::oracle::transaction::history::*;
 
     #[test]
     fn torn_lost_and_skipped_transactions_are_reported() {

@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 
 use milena_types::Offset;
 
-use super::{Observation, OfTransaction, Oracle, Rule, WITHIN_PROMISES};
+use crate::observation::{Observation, OfTransaction};
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::Plan;
-use crate::workload::transaction::INPUT;
+use crate::plan::transactions::INPUT;
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "exactly-once",
     promise: "A record that is sent again keeps its offset, and each input of a transactional application has one result",
     guarantees: &["X8", "I1"],
@@ -19,7 +20,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(_: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
     Box::new(ExactlyOnce::default())
 }
 
@@ -78,8 +79,8 @@ impl Oracle for ExactlyOnce {
 
 #[cfg(test)]
 mod tests {
-    use super::super::transaction_observation::history::*;
     use super::*;
+    use crate::oracle::transaction::history::*;
 
     #[test]
     fn a_second_offset_and_a_forgotten_sequence_are_reported() {

@@ -5,14 +5,13 @@ use std::collections::BTreeMap;
 
 use milena_types::Offset;
 
-use super::CommittedRead;
-use super::leaders::Leaders;
-use super::{Observation, OfTransaction, Oracle, Rule, WITHIN_PROMISES};
-use crate::plan::Plan;
-use crate::workload::PlanPartition;
+use crate::observation::{CommittedRead, Observation, OfTransaction};
+use crate::oracle::leaders::Leaders;
+use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
+use crate::plan::{Plan, PlanPartition};
 
 /// Its description.
-pub(super) const RULE: Rule = Rule {
+pub(crate) const RULE: Rule = Rule {
     id: "stable-offset",
     promise: "The last stable offset limits reads with read_committed, and never goes back for clients",
     guarantees: &["X3", "L7"],
@@ -21,7 +20,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// Creates it for a run of a plan.
-pub(super) fn watch(plan: &Plan) -> Box<dyn Oracle> {
+pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     Box::new(StableOffset { leaders: Leaders::new(plan), reported: BTreeMap::new() })
 }
 
@@ -66,8 +65,8 @@ impl Oracle for StableOffset {
 
 #[cfg(test)]
 mod tests {
-    use super::super::transaction_observation::history::*;
     use super::*;
+    use crate::oracle::transaction::history::*;
 
     #[test]
     fn a_falling_offset_and_a_read_above_it_are_reported() {

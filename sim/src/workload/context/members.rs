@@ -5,9 +5,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use milena_types::Offset;
+use milena_world::Node;
 
-use crate::node::Node;
-use crate::workload::PlanPartition;
+use crate::plan::PlanPartition;
 
 /// A member of a group by number. It has a machine of its own.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -1,16 +1,23 @@
 //! State that all clients of a run share: the cluster, the judge, and the clients' progress.
 
+mod members;
+mod stalls;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use milena_runtime::Runtime;
 use milena_types::Offset;
+use milena_world::Node;
 
-use super::{Cluster, Members};
-use crate::node::Node;
+use crate::cluster::Cluster;
 use crate::oracle::Judge;
-use crate::workload::PlanPartition;
+use crate::plan::PlanPartition;
+
+pub(crate) use members::MemberKey;
+use members::Members;
+use stalls::Stalls;
 
 /// State that all clients of a run share. Clones share it.
 #[derive(Clone)]
@@ -19,19 +26,31 @@ pub(crate) struct RunContext {
     pub(crate) judge: Judge,
     pub(crate) progress: Progress,
     pub(crate) members: Members,
-    pub(super) stalls: super::stalls::Stalls,
+    pub(crate) stalls: Stalls,
     /// The client machine of this clone.
     pub(crate) client: i64,
 }
 
 impl RunContext {
+    /// The context of the first client machine, before any client has begun.
+    pub(crate) fn new(cluster: Cluster, judge: Judge) -> RunContext {
+        RunContext {
+            cluster,
+            judge,
+            progress: Progress::default(),
+            members: Members::default(),
+            stalls: Stalls::default(),
+            client: 0,
+        }
+    }
+
     /// The machine on which a client with this context runs.
     pub(crate) fn client_of(&self, _: &Runtime) -> Node {
         self.cluster.client(self.client)
     }
 
     /// Reports an observation made on this machine to the judge.
-    pub(crate) fn observe(&self, seen: &crate::oracle::Observation) {
+    pub(crate) fn observe(&self, seen: &crate::observation::Observation) {
         self.judge.observe(&self.cluster.client(self.client), seen);
     }
 

@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use milena_world::Node;
+
 use super::RunContext;
-use crate::fault::Fault;
 use crate::fault::impact::Impact;
-use crate::node::Node;
-use crate::oracle::disruptions::{Disruptions, Scope, Wait};
-use crate::oracle::{Awaited, Observation};
-use crate::workload::PlanPartition;
+use crate::observation::{Awaited, Observation};
+use crate::oracle::progress::disruptions::{Disruptions, Scope, Wait};
+use crate::plan::{Fault, PlanPartition};
 
 /// A shorter wait is reported only if it is the longest so far.
 const REPORTED_FROM: Duration = Duration::from_millis(200);
@@ -46,21 +46,21 @@ impl Stalls {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn failing_nodes(&self) -> BTreeSet<usize> {
+    pub(crate) fn failing_nodes(&self) -> BTreeSet<usize> {
         self.lock().failing.clone()
     }
 
     /// Begins the measurement, unless it has begun.
-    pub(super) fn begin(&self, now: Duration) {
+    pub(crate) fn begin(&self, now: Duration) {
         self.lock().began.get_or_insert(now);
     }
 
-    pub(super) fn set_outage(&self, has_outage: bool) {
+    pub(crate) fn set_outage(&self, has_outage: bool) {
         self.lock().has_outage = has_outage;
     }
 
     /// Whether a fault makes some node slow.
-    pub(super) fn is_slow(&self, now: Duration) -> bool {
+    pub(crate) fn is_slow(&self, now: Duration) -> bool {
         let (faults, until) = self.lock().slow;
         faults > 0 || now < until
     }
@@ -68,7 +68,7 @@ impl Stalls {
 
 impl RunContext {
     /// How long the cluster takes to replace a silent node, which may be the active controller.
-    pub(super) fn failover(&self) -> Duration {
+    pub(crate) fn failover(&self) -> Duration {
         ELECTION + self.cluster.plan().session()
     }
 
@@ -78,7 +78,7 @@ impl RunContext {
     }
 
     /// Performs `fault`, and notes which waits it explains.
-    pub(super) async fn inject(&self, fault: &Fault) {
+    pub(crate) async fn inject(&self, fault: &Fault) {
         let (world, impact) = (&self.cluster.world, fault.impact());
         let begin = |scope| self.stalls.lock().disruptions.begin(scope, world.now());
         let end = |number, after| self.stalls.lock().disruptions.end(number, world.now() + after);

@@ -2,49 +2,23 @@
 //! An operation is one file: it draws operations for a seed, performs them, and reports to the judge. Oracles
 //! decide what is right.
 
-mod alter_configs;
-mod commit_offsets;
-mod compact;
-mod compact_groups;
-mod create_topic;
-mod crowd;
-mod delete_cleaned;
-mod delete_records;
-mod disturb_member;
-mod drip;
-mod group_member;
-mod heartbeats;
-mod malformed;
-mod move_directory;
-mod noise;
-mod pipeline;
-mod raw;
-mod reassign;
-mod recreate_topic;
-mod resend;
-mod search_by_time;
-mod transaction_requests;
-mod transactional_producer;
-mod transactions;
-mod voters;
+mod connection;
+mod group;
+mod placement;
+mod topic;
+mod transaction;
 
-pub(crate) use alter_configs::{ALTERED, show_configs};
-pub(crate) use commit_offsets::{NAME as COMMIT_OFFSETS, Register, register_groups};
-pub(crate) use compact::{COMPACTED, read_back, retention_ms};
-pub(crate) use compact_groups::NAME as COMPACT_GROUPS;
-pub(crate) use create_topic::UNUSED_TOPICS;
-pub(crate) use delete_cleaned::is_cleaned_and_deleted;
-pub(crate) use disturb_member::NAME as DISTURB_MEMBER;
-pub(crate) use group_member::NAME as GROUP_MEMBER;
-pub(crate) use heartbeats::NAME as HEARTBEATS;
 use milena_runtime::{BoxFuture, Runtime};
-pub(crate) use reassign::NAME as REASSIGN;
-pub(crate) use recreate_topic::{RECREATED_TOPICS, read_lives, reborn};
-pub(crate) use voters::{NAME as VOTERS, Operator as VoterOperator};
+use milena_world::Stream;
 
-use crate::campaign::RunContext;
-use crate::entropy::Stream;
-use crate::plan::{Args, PlanError};
+pub(crate) use group::commit_offsets::{Register, register_groups};
+pub(crate) use placement::voters::Operator as VoterOperator;
+pub(crate) use topic::alter_configs::show_configs;
+pub(crate) use topic::compact::read_back;
+pub(crate) use topic::recreate_topic::read_lives;
+
+use super::RunContext;
+use crate::plan::{Act, Args, PlanError};
 
 /// A kind of operation.
 pub struct Operation {
@@ -64,53 +38,33 @@ pub struct Operation {
     pub(crate) act: fn(RunContext, Runtime, Args) -> BoxFuture<'static, ()>,
 }
 
-/// The operations in these modules.
-macro_rules! operations {
-    ($($module:ident,)+) => {
-        /// Every operation. To add one, write its file and add it here and to the modules above.
-        pub const OPERATIONS: &[&Operation] = &[$(&$module::OPERATION,)+];
-    };
-}
-
-operations! {
-    alter_configs,
-    commit_offsets,
-    compact,
-    compact_groups,
-    create_topic,
-    crowd,
-    delete_cleaned,
-    delete_records,
-    disturb_member,
-    drip,
-    group_member,
-    heartbeats,
-    malformed,
-    move_directory,
-    noise,
-    pipeline,
-    reassign,
-    recreate_topic,
-    resend,
-    search_by_time,
-    transaction_requests,
-    transactional_producer,
-    transactions,
-    voters,
-}
-
-/// One operation in a plan.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Act {
-    /// The time in microseconds of virtual time.
-    pub at_us: u64,
-    /// The client machine.
-    pub client: u16,
-    /// The kind of operation.
-    pub kind: String,
-    /// The arguments.
-    pub args: Args,
-}
+/// Every operation. To add one, write its file and add it here and to its folder's `mod.rs`.
+pub const OPERATIONS: &[&Operation] = &[
+    &topic::alter_configs::OPERATION,
+    &group::commit_offsets::OPERATION,
+    &topic::compact::OPERATION,
+    &group::compact_groups::OPERATION,
+    &topic::create_topic::OPERATION,
+    &connection::crowd::OPERATION,
+    &topic::delete_cleaned::OPERATION,
+    &topic::delete_records::OPERATION,
+    &group::disturb_member::OPERATION,
+    &connection::drip::OPERATION,
+    &group::group_member::OPERATION,
+    &group::heartbeats::OPERATION,
+    &connection::malformed::OPERATION,
+    &placement::move_directory::OPERATION,
+    &connection::noise::OPERATION,
+    &connection::pipeline::OPERATION,
+    &placement::reassign::OPERATION,
+    &topic::recreate_topic::OPERATION,
+    &transaction::resend::OPERATION,
+    &topic::search_by_time::OPERATION,
+    &transaction::transaction_requests::OPERATION,
+    &transaction::transactional_producer::OPERATION,
+    &transaction::transactions::OPERATION,
+    &placement::voters::OPERATION,
+];
 
 fn operation(name: &str) -> Option<&'static Operation> {
     OPERATIONS.iter().find(|operation| operation.name == name).copied()

@@ -7,11 +7,12 @@ use milena_client::{
     Assignor, CommittedOffset, Consumer, ConsumerConfig, ProducerConfig, Transaction, TransactionConfig,
     TransactionError, TransactionalProducer,
 };
+use milena_world::{Node, start};
 
-use super::{AGAIN, Actor, INPUT, KEYED, OUTPUT, PRODUCER, REQUEST, number_of};
-use crate::campaign::RunContext;
-use crate::node::{Node, start};
-use crate::oracle::OfTransaction;
+use super::{AGAIN, Actor, REQUEST, number_of};
+use crate::observation::OfTransaction;
+use crate::plan::transactions::{INPUT, KEYED, OUTPUT, PRODUCER};
+use crate::workload::RunContext;
 
 /// The group of the applications that process records.
 pub(crate) const GROUP: &str = "processors";

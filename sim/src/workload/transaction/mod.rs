@@ -1,5 +1,5 @@
-//! What the clients of transactions share. Producers write to [`INPUT`], and a group of applications copies that to
-//! [`OUTPUT`]. All of them write to the compacted [`KEYED`] too. `plan/transactions.rs` draws them.
+//! What the clients of transactions share. Producers write to `INPUT`, and a group of applications copies that to
+//! `OUTPUT`. All of them write to the compacted `KEYED` too. `draw/transactions.rs` draws them.
 
 pub(crate) mod application;
 pub(crate) mod wire;
@@ -9,33 +9,16 @@ use std::time::Duration;
 use bytes::Bytes;
 use milena_client::{Client, ClientError, FetchOptions, Isolation, NewTopic, ProducerRecord, Record};
 use milena_runtime::Runtime;
-use milena_types::{ErrorCode, Offset, TopicPartition, internal_topics};
+use milena_types::{ErrorCode, Offset, TopicPartition};
+use milena_world::Node;
 
-use super::{BROKERS_CHOICE, PlanPartition, client};
-use crate::campaign::RunContext;
-use crate::node::Node;
-use crate::oracle::{Awaited, CommittedRead, Observation, OfTransaction};
-
-/// The names of the operations.
-pub(crate) const SETUP: &str = "transactions";
-pub(crate) const PRODUCER: &str = "transactional-producer";
-pub(crate) const REQUESTS: &str = "transaction-requests";
-pub(crate) const RESEND: &str = "resend";
-
-/// The topic of transaction coordinators, and its number in a [`PlanPartition`].
-pub(crate) const STATE_TOPIC: &str = internal_topics::TRANSACTION_STATE;
-pub(crate) const STATE: u16 = 10_001;
-
-pub(crate) const INPUT: [PlanPartition; 2] =
-    [PlanPartition { topic: 4_000, partition: 0 }, PlanPartition { topic: 4_000, partition: 1 }];
-pub(crate) const OUTPUT: PlanPartition = PlanPartition { topic: 4_001, partition: 0 };
-pub(crate) const KEYED: PlanPartition = PlanPartition { topic: 4_002, partition: 0 };
-pub(crate) const PARTITIONS: [PlanPartition; 4] = [INPUT[0], INPUT[1], OUTPUT, KEYED];
+use super::{BROKERS_CHOICE, RunContext, client};
+use crate::observation::{Awaited, CommittedRead, Observation, OfTransaction};
+use crate::plan::PlanPartition;
+use crate::plan::transactions::{INPUT, KEYED};
 
 /// How long to wait before a retry.
 pub(crate) const AGAIN: Duration = Duration::from_millis(100);
-/// The timeout of the transactions of the final checks.
-pub(crate) const LAST_TIMEOUT: Duration = Duration::from_secs(5);
 /// The time limit of a request.
 const REQUEST: Duration = Duration::from_secs(2);
 /// The number of keys of each actor.

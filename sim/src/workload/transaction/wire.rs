@@ -6,8 +6,9 @@ use milena_wire::messages::produce_request::{PartitionProduceData, ProduceReques
 use milena_wire::{Records, Str};
 
 use super::{AGAIN, Actor};
-use crate::oracle::OfTransaction;
-use crate::workload::{PlanPartition, leader};
+use crate::observation::OfTransaction;
+use crate::plan::PlanPartition;
+use crate::workload::leader;
 
 /// A producer as its batches name it.
 #[derive(Clone)]

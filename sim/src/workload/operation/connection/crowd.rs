@@ -2,16 +2,17 @@
 
 use std::time::Duration;
 
-use super::{Operation, raw};
-use crate::oracle::Observation;
-use crate::oracle::disruptions::Scope;
+use super::raw;
+use crate::observation::Observation;
+use crate::oracle::progress::disruptions::Scope;
 use crate::plan::Args;
+use crate::workload::operation::Operation;
 
 /// How long it tries to connect.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The operation.
-pub(super) const OPERATION: Operation = Operation {
+pub(crate) const OPERATION: Operation = Operation {
     name: "crowd",
     what: "opens many connections and keeps them without sending anything",
     guarantees: &["D3"],

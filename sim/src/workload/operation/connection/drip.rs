@@ -3,15 +3,16 @@
 
 use std::time::Duration;
 
-use super::{Operation, raw};
-use crate::oracle::Observation;
+use super::raw;
+use crate::observation::Observation;
 use crate::plan::Args;
+use crate::workload::operation::Operation;
 
 /// How long it waits for a reply after its last byte.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The operation.
-pub(super) const OPERATION: Operation = Operation {
+pub(crate) const OPERATION: Operation = Operation {
     name: "drip",
     what: "sends a request or a part of it byte by byte, and keeps the connection",
     guarantees: &["D3"],

@@ -10,9 +10,9 @@ use milena_types::{ErrorCode, Offset, Timestamp};
 use milena_wire::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use milena_wire::{Records, Str};
 
-use super::Operation;
-use crate::oracle::Observation;
+use crate::observation::Observation;
 use crate::plan::{Args, NODE, PORT, Plan};
+use crate::workload::operation::Operation;
 
 /// How long it waits for its connection and the reply.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -49,7 +49,7 @@ const SEALED: &[&str] =
     &["count", "control", "trailing", "negative-length", "wide-length", "gzip-twice", "lz4-and-more"];
 
 /// The operation.
-pub(super) const OPERATION: Operation = Operation {
+pub(crate) const OPERATION: Operation = Operation {
     name: "malformed",
     what: "produces invalid batches with one or two errors",
     guarantees: &["D5"],

@@ -3,10 +3,12 @@
 
 use std::time::Duration;
 
-use super::{Operation, raw};
-use crate::entropy::{Salt, Stream};
-use crate::oracle::Observation;
+use milena_world::{Salt, Stream};
+
+use super::raw;
+use crate::observation::Observation;
 use crate::plan::Args;
+use crate::workload::operation::Operation;
 
 /// How long it waits for its connection to be closed.
 const TIMEOUT: Duration = Duration::from_secs(40);
@@ -16,7 +18,7 @@ const SOME: usize = 40;
 const KINDS: &[&str] = &["bytes", "huge", "negative", "empty", "unknown"];
 
 /// The operation.
-pub(super) const OPERATION: Operation = Operation {
+pub(crate) const OPERATION: Operation = Operation {
     name: "noise",
     what: "sends invalid data: random bytes, a huge, negative or zero length, an unknown API",
     guarantees: &["D3"],

@@ -3,15 +3,16 @@
 
 use std::time::Duration;
 
-use super::{Operation, raw};
-use crate::oracle::Observation;
+use super::raw;
+use crate::observation::Observation;
 use crate::plan::Args;
+use crate::workload::operation::Operation;
 
 /// How long it waits for a reply.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The operation.
-pub(super) const OPERATION: Operation = Operation {
+pub(crate) const OPERATION: Operation = Operation {
     name: "pipeline",
     what: "sends several requests with repeated correlation ids before it reads a reply",
     guarantees: &["D4"],

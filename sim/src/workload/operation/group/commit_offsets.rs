@@ -1,5 +1,5 @@
 //! A client that commits offsets of a group without being a member, and fetches them. Each request is sent once, and
-//! each committed offset is unique in the run, so that it is known what a fetch may return. `plan/groups.rs` draws it.
+//! each committed offset is unique in the run, so that it is known what a fetch may return. `draw/groups.rs` draws it.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -16,16 +16,15 @@ use milena_wire::messages::offset_commit_request::{
 use milena_wire::messages::offset_fetch_request::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics,
 };
+use milena_world::{Salt, Stream};
 
-use super::Operation;
-use crate::campaign::RunContext;
-use crate::entropy::{Salt, Stream};
-use crate::oracle::{Awaited, Observation, OfRegister};
-use crate::plan::Plan;
-use crate::workload::{GROUPS_TOPIC, PlanPartition, client};
+use crate::observation::{Awaited, Observation, OfRegister};
+use crate::plan::act::COMMIT_OFFSETS;
+use crate::plan::topics::GROUPS_TOPIC;
+use crate::plan::{Plan, PlanPartition};
+use crate::workload::operation::Operation;
+use crate::workload::{RunContext, client};
 
-/// The operation's name.
-pub(crate) const NAME: &str = "commit-offsets";
 /// The time limit of a request.
 const REQUEST: Duration = Duration::from_secs(2);
 /// Numbers of commits start at a multiple of this for each client.
@@ -36,8 +35,8 @@ const LAST_WITH_NAMES: i16 = 9;
 const PARTITION: PlanPartition = PlanPartition { topic: 0, partition: 0 };
 
 /// The operation.
-pub(super) const OPERATION: Operation = Operation {
-    name: NAME,
+pub(crate) const OPERATION: Operation = Operation {
+    name: COMMIT_OFFSETS,
     what: "commits offsets of a group without being a member, and fetches them",
     guarantees: &["G6", "G11"],
     numbers: &["number", "group", "commits", "pause_us"],
@@ -59,7 +58,7 @@ pub(super) const OPERATION: Operation = Operation {
                 if random.below(3) > 0 {
                     register.commit(Offset((first + commit) as i64)).await;
                 } else if register.fetch().await {
-                    context.observe(&Observation::Did { what: NAME });
+                    context.observe(&Observation::Did { what: COMMIT_OFFSETS });
                 }
                 runtime.sleep(Duration::from_micros(random.between(0, number("pause_us")))).await;
             }
@@ -69,7 +68,7 @@ pub(super) const OPERATION: Operation = Operation {
 
 /// The numbers of the groups without members.
 pub(crate) fn register_groups(plan: &Plan) -> BTreeSet<u16> {
-    let all = plan.acts.iter().filter(|act| act.kind == NAME);
+    let all = plan.acts.iter().filter(|act| act.kind == COMMIT_OFFSETS);
     all.map(|act| act.args.get("group").unwrap_or(0)).collect()
 }
 

@@ -1,24 +1,24 @@
 //! An administrator who keeps the segments of `__consumer_offsets` small, so that it is compacted at any moment.
-//! `plan/groups.rs` draws it.
+//! `draw/groups.rs` draws it.
 
 use std::time::Duration;
 
 use milena_client::{ConfigChange, Configured};
 
-use super::Operation;
-use crate::oracle::Observation;
-use crate::workload::{GROUPS_TOPIC, client};
+use crate::observation::Observation;
+use crate::plan::act::COMPACT_GROUPS;
+use crate::plan::topics::GROUPS_TOPIC;
+use crate::workload::client;
+use crate::workload::operation::Operation;
 
-/// The operation's name.
-pub(crate) const NAME: &str = "compact-groups";
 /// The time limit of a request.
 const REQUEST: Duration = Duration::from_secs(3);
 /// How long it waits before it tries again, for example until the topic exists.
 const AGAIN: Duration = Duration::from_millis(200);
 
 /// The operation.
-pub(super) const OPERATION: Operation = Operation {
-    name: NAME,
+pub(crate) const OPERATION: Operation = Operation {
+    name: COMPACT_GROUPS,
     what: "lets the cleaner compact the state of group coordinators all the time",
     guarantees: &["G6", "G11"],
     numbers: &["segment_bytes"],
@@ -35,7 +35,7 @@ pub(super) const OPERATION: Operation = Operation {
             .map(|(key, value)| ConfigChange::Set(key.to_owned(), value));
             while !context.progress.is_over() {
                 if client.alter(Configured::Topic(GROUPS_TOPIC), &changes).await.is_ok() {
-                    return context.observe(&Observation::Did { what: NAME });
+                    return context.observe(&Observation::Did { what: COMPACT_GROUPS });
                 }
                 runtime.sleep(AGAIN).await;
             }

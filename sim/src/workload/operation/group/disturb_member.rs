@@ -1,24 +1,24 @@
 //! Something happens to a member of a consumer group: its process is paused, its application takes long for a record,
-//! or it is cut off from the brokers. `plan/groups.rs` draws it.
+//! or it is cut off from the brokers. `draw/groups.rs` draws it.
 
 use std::time::Duration;
 
-use super::Operation;
-use crate::campaign::{MemberKey, RunContext};
-use crate::fault::impact::RETRANSMISSION;
-use crate::node::Node;
-use crate::oracle::Observation;
-use crate::oracle::disruptions::Scope;
-use crate::plan::Args;
+use milena_world::Node;
 
-/// The operation's name.
-pub(crate) const NAME: &str = "disturb-member";
+use crate::fault::impact::RETRANSMISSION;
+use crate::observation::Observation;
+use crate::oracle::progress::disruptions::Scope;
+use crate::plan::Args;
+use crate::plan::act::DISTURB_MEMBER;
+use crate::workload::operation::Operation;
+use crate::workload::{MemberKey, RunContext};
+
 /// How often it looks whether all faults were repaired.
 const LOOK_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The operation.
-pub(super) const OPERATION: Operation = Operation {
-    name: NAME,
+pub(crate) const OPERATION: Operation = Operation {
+    name: DISTURB_MEMBER,
     what: "pauses a member of a consumer group, keeps its application busy, or cuts it off from the brokers",
     guarantees: &["G1", "G7", "G10"],
     numbers: &["group", "member", "us"],
@@ -40,7 +40,7 @@ async fn disturb(context: &RunContext, args: &Args) {
     let world = &context.cluster.world;
     let until = world.now() + Duration::from_micros(number("us"));
     let how: String = args.get("how").unwrap_or_default();
-    context.observe(&Observation::Did { what: NAME });
+    context.observe(&Observation::Did { what: DISTURB_MEMBER });
     context.disrupt(Scope::Groups, until - world.now() + RETRANSMISSION);
     match how.as_str() {
         "busy" => return context.members.keep_busy(member, until),

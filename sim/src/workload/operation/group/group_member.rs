@@ -1,14 +1,12 @@
-//! A member of a consumer group: joins, reads, commits, and leaves, crashes or stays. `plan/groups.rs` draws it.
+//! A member of a consumer group: joins, reads, commits, and leaves, crashes or stays. `draw/groups.rs` draws it.
 
-use super::Operation;
+use crate::plan::act::GROUP_MEMBER;
 use crate::workload::member::{MemberPlan, live};
-
-/// The operation's name.
-pub(crate) const NAME: &str = "group-member";
+use crate::workload::operation::Operation;
 
 /// The operation.
-pub(super) const OPERATION: Operation = Operation {
-    name: NAME,
+pub(crate) const OPERATION: Operation = Operation {
+    name: GROUP_MEMBER,
     what: "joins a consumer group, reads and commits; then it leaves, crashes, or stays",
     guarantees: &["G1", "G7", "G8", "G10"],
     numbers: &["group", "member", "topic", "topics", "session_ms", "instance", "commit_ms", "work_us", "us"],

@@ -1,6 +1,6 @@
 //! A member of a consumer group (KIP-848) without a client library, so that it can do what networks and slow applications
 //! do: it loses responses, sends heartbeats twice, revokes late, falls silent, and commits with old epochs. It reads no
-//! records. `plan/consumer_groups.rs` draws it.
+//! records. `draw/consumer_groups.rs` draws it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -17,25 +17,23 @@ use milena_wire::messages::consumer_group_heartbeat_request::{
 use milena_wire::messages::offset_commit_request::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
+use milena_world::{Salt, Stream};
 
-use super::Operation;
 use super::commit_offsets::coordinator;
-use crate::campaign::RunContext;
-use crate::entropy::{Salt, Stream};
-use crate::oracle::{DescribedMember, Observation, OfGroup, OfHeartbeats};
+use crate::observation::{DescribedMember, Observation, OfGroup, OfHeartbeats};
+use crate::plan::act::HEARTBEATS;
 use crate::plan::{Args, Plan};
-use crate::workload::client;
+use crate::workload::operation::Operation;
+use crate::workload::{RunContext, client};
 
-/// The operation's name.
-pub(crate) const NAME: &str = "heartbeats";
 /// The group of all these members. It subscribes to the first topic.
 const GROUP: &str = "h0";
 /// The time limit of a request.
 const REQUEST: Duration = Duration::from_secs(2);
 
 /// The operation.
-pub(super) const OPERATION: Operation = Operation {
-    name: NAME,
+pub(crate) const OPERATION: Operation = Operation {
+    name: HEARTBEATS,
     what: "is a member of a KIP-848 group that loses responses, repeats heartbeats, revokes late and commits with old epochs",
     guarantees: &["G1", "G2", "G3", "G4", "G5"],
     numbers: &["member", "pause_us"],
@@ -46,8 +44,8 @@ pub(super) const OPERATION: Operation = Operation {
 
 async fn run(context: RunContext, runtime: Runtime, args: Args) {
     let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
-    let name = format!("{NAME} {}", number("member"));
-    let client = client(&context, &runtime, NAME, REQUEST);
+    let name = format!("{HEARTBEATS} {}", number("member"));
+    let client = client(&context, &runtime, HEARTBEATS, REQUEST);
     let mut member = Member {
         random: Stream::new(context.cluster.plan().seed, Salt::Workload, &name),
         context,
@@ -126,7 +124,7 @@ impl Member {
         (life.epoch, life.topic_id, life.assigned) = (epoch, topic_id, assigned);
         let (member, owned) = (life.id.clone(), life.owned.clone());
         self.report(OfHeartbeats::Answered { member, asked, epoch, owned });
-        self.did(NAME);
+        self.did(HEARTBEATS);
         self.commit_late(connection).await
     }
 

@@ -1,7 +1,6 @@
 //! An operator who moves replicas to other log directories of their node while they are in use (KIP-113). The other
 //! oracles check that records are neither lost nor reordered, and that no log is in two directories.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use milena_types::{ErrorCode, NodeId};
@@ -10,17 +9,18 @@ use milena_wire::messages::alter_replica_log_dirs_request::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
 };
 
-use super::Operation;
-use crate::oracle::Observation;
+use crate::observation::Observation;
+use crate::plan::act::MOVE_DIRECTORY;
 use crate::plan::{Args, Plan};
-use crate::workload::{PlanPartition, client};
+use crate::workload::client;
+use crate::workload::operation::Operation;
 
 /// The time limit of a request.
 const REQUEST: Duration = Duration::from_secs(3);
 
 /// The operation.
-pub(super) const OPERATION: Operation = Operation {
-    name: "move-directory",
+pub(crate) const OPERATION: Operation = Operation {
+    name: MOVE_DIRECTORY,
     what: "moves replicas in use to other log directories of their node",
     guarantees: &["L2", "L8", "L15"],
     numbers: &["which", "node", "disk"],
@@ -38,7 +38,7 @@ pub(super) const OPERATION: Operation = Operation {
         Box::pin(async move {
             let plan = context.cluster.plan();
             let number = |key: &str| args.get::<u16>(key).unwrap_or(0);
-            let Some(tp) = partition_of(plan, &args).filter(|_| plan.disks > 1) else { return };
+            let Some(tp) = plan.moved_partition(&args).filter(|_| plan.disks > 1) else { return };
             let partitions = vec![i32::from(tp.partition)];
             let name = Str::from(tp.topic_name());
             let topic = AlterReplicaLogDirTopic { name, partitions, ..Default::default() };
@@ -57,17 +57,3 @@ pub(super) const OPERATION: Operation = Operation {
         })
     },
 };
-
-fn partition_of(plan: &Plan, args: &Args) -> Option<PlanPartition> {
-    let partitions: Vec<PlanPartition> = plan.partitions().collect();
-    let which = args.get::<u64>("which").unwrap_or(0) as usize;
-    partitions.get(which % partitions.len().max(1)).copied()
-}
-
-impl Plan {
-    /// The directories of partitions that may move from one disk to another.
-    pub(super) fn moved_between_disks(&self) -> BTreeSet<String> {
-        let acts = self.acts.iter().filter(|act| act.kind == OPERATION.name && self.disks > 1);
-        acts.filter_map(|act| Some(partition_of(self, &act.args)?.to_string())).collect()
-    }
-}

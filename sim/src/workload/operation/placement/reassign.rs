@@ -2,7 +2,6 @@
 //! with a limited replication rate (KIP-73). At the end of a run the replicas must be on the brokers that the
 //! metadata names.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use milena_client::{ConfigChange, Configured};
@@ -12,14 +11,13 @@ use milena_wire::Str;
 use milena_wire::messages::alter_partition_reassignments_request::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
 };
+use milena_world::{Ratio, Salt, Stream};
 
-use super::Operation;
-use crate::campaign::RunContext;
-use crate::entropy::{Ratio, Salt, Stream};
-use crate::fault::Fault;
-use crate::oracle::Observation;
-use crate::plan::{Args, Plan};
-use crate::workload::{PlanPartition, client};
+use crate::observation::Observation;
+use crate::plan::act::REASSIGN;
+use crate::plan::{Args, Fault, Plan, PlanPartition};
+use crate::workload::operation::Operation;
+use crate::workload::{RunContext, client};
 
 /// The time limit of a request.
 const REQUEST: Duration = Duration::from_secs(3);
@@ -33,12 +31,9 @@ const HELD: Duration = Duration::from_secs(3);
 /// The configurations that limit it, for topics with throttled replicas.
 const RATES: [&str; 2] = ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
 
-/// Its name.
-pub(crate) const NAME: &str = "reassign";
-
 /// The operation.
-pub(super) const OPERATION: Operation = Operation {
-    name: NAME,
+pub(crate) const OPERATION: Operation = Operation {
+    name: REASSIGN,
     what: "moves partitions in use to other brokers, and sometimes cancels that",
     guarantees: &["L2", "L8", "L12"],
     numbers: &["which", "order", "back_us", "rate"],
@@ -53,14 +48,14 @@ pub(super) const OPERATION: Operation = Operation {
                 .with("back_us", back_us)
                 // even the lowest rate lets replication finish within the time limit at the end of a run
                 .with("rate", work.pick(&[0, 50_000, 1_000_000]));
-            work.add(NAME, args);
+            work.add(REASSIGN, args);
         }
     },
     act: |context, runtime, args| {
         Box::pin(async move {
             let plan = context.cluster.plan();
             let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
-            let Some(tp) = partition_of(plan, &args) else { return };
+            let Some(tp) = plan.moved_partition(&args) else { return };
             let is_held = number("rate") > 0;
             if is_held {
                 let rates = RATES.map(|name| ConfigChange::Set(name.to_owned(), number("rate").to_string()));
@@ -120,21 +115,5 @@ async fn send(context: &RunContext, runtime: &Runtime, tp: PlanPartition, replic
             Some(ErrorCode::NoReassignmentInProgress) => return,
             _ => runtime.sleep(AGAIN).await,
         }
-    }
-}
-
-/// The partition that an operation moves.
-fn partition_of(plan: &Plan, args: &Args) -> Option<PlanPartition> {
-    let partitions: Vec<PlanPartition> = plan.partitions().collect();
-    let which = args.get::<u64>("which").unwrap_or(0) as usize;
-    partitions.get(which % partitions.len().max(1)).copied()
-}
-
-impl Plan {
-    /// The directories of partitions that may leave a node or disk.
-    pub(crate) fn moved(&self) -> BTreeSet<String> {
-        let acts = self.acts.iter().filter(|act| act.kind == OPERATION.name && self.nodes > 1);
-        let moved = acts.filter_map(|act| Some(partition_of(self, &act.args)?.to_string()));
-        moved.chain(self.moved_between_disks()).collect()
     }
 }

@@ -14,10 +14,11 @@ use milena_wire::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
 use milena_wire::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
 use milena_wire::{Request, Str};
 
-use super::Operation;
-use crate::oracle::Observation;
+use crate::observation::Observation;
+use crate::plan::act::VOTERS;
 use crate::plan::{Args, CONTROLLER_PORT, Plan};
 use crate::workload::client;
+use crate::workload::operation::Operation;
 
 /// The time limit of a request.
 const REQUEST: Duration = Duration::from_secs(3);
@@ -26,12 +27,9 @@ const AGAIN: Duration = Duration::from_millis(200);
 /// How often the operator tries.
 const TRIES: u32 = 30;
 
-/// Its name.
-pub(crate) const NAME: &str = "voters";
-
 /// The operation.
-pub(super) const OPERATION: Operation = Operation {
-    name: NAME,
+pub(crate) const OPERATION: Operation = Operation {
+    name: VOTERS,
     what: "removes a voter from the controller quorum and adds it again",
     guarantees: &["C1", "C4", "C6"],
     numbers: &["which", "away_us"],
@@ -41,7 +39,7 @@ pub(super) const OPERATION: Operation = Operation {
             let args = Args::new()
                 .with("which", work.random.below(1_000))
                 .with("away_us", work.random.between(1_000, 4_000_000));
-            work.add(NAME, args);
+            work.add(VOTERS, args);
         }
     },
     act: |context, runtime, args| {
@@ -49,7 +47,7 @@ pub(super) const OPERATION: Operation = Operation {
             let nodes = context.cluster.plan().nodes;
             let id = 1 + (args.get::<u64>("which").unwrap_or(0) % u64::from(nodes)) as i32;
             let operator =
-                Operator { client: client(&context, &runtime, NAME, REQUEST), runtime: runtime.clone() };
+                Operator { client: client(&context, &runtime, VOTERS, REQUEST), runtime: runtime.clone() };
             if !operator.raise().await {
                 return;
             }

@@ -7,25 +7,23 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use milena_client::{
-    Acks, Client, ClientError, Configured, FetchOptions, NewTopic, OffsetSpec, Producer, ProducerConfig,
+    Acks, Client, ClientError, Configured, FetchOptions, Isolation, NewTopic, OffsetSpec, Producer,
+    ProducerConfig, ProducerRecord,
 };
-use milena_client::{Isolation, ProducerRecord};
 use milena_runtime::{Lane, Runtime};
 use milena_types::{ErrorCode, Offset, PartitionIndex, TopicName};
 use milena_wire::Str;
 use milena_wire::messages::incremental_alter_configs_request::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
+use milena_world::{Salt, Stream};
 
-use super::Operation;
-use crate::campaign::RunContext;
-use crate::entropy::{Salt, Stream};
-use crate::oracle::{Keys, Observation, OfConfig};
+use crate::observation::{Keys, Observation, OfConfig};
+use crate::plan::topics::ALTERED;
 use crate::plan::{Args, Plan};
-use crate::workload::{BROKERS_CHOICE, client};
+use crate::workload::operation::Operation;
+use crate::workload::{BROKERS_CHOICE, RunContext, client};
 
-/// The topic with altered retention, segments and cleanup policy.
-pub(crate) const ALTERED: &str = "altered";
 /// Kafka's resource type for a topic.
 const TOPIC: i8 = 2;
 /// Kafka's numbers of the operations on a key.
@@ -43,7 +41,7 @@ const KEYS: u64 = 4;
 const PAUSE_US: u64 = 20_000;
 
 /// The operation.
-pub(super) const OPERATION: Operation = Operation {
+pub(crate) const OPERATION: Operation = Operation {
     name: "alter-configs",
     what: "alters and reads configurations of topics in use; some alterations are invalid",
     guarantees: &["D6", "C8"],

@@ -6,20 +6,21 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use milena_batch::Header;
-use milena_client::{Acks, Client, ClientError, FetchOptions, Isolation, NewTopic, OffsetSpec, Producer};
-use milena_client::{ProducerConfig, ProducerRecord, Record};
+use milena_client::{
+    Acks, Client, ClientError, FetchOptions, Isolation, NewTopic, OffsetSpec, Producer, ProducerConfig,
+    ProducerRecord, Record,
+};
 use milena_runtime::{Lane, Runtime};
 use milena_types::{ErrorCode, Offset};
+use milena_world::{Salt, Stream};
 
-use super::Operation;
-use crate::campaign::RunContext;
-use crate::entropy::{Salt, Stream};
-use crate::oracle::{KeyedRecord, Observation};
+use crate::observation::{KeyedRecord, Observation, Payload, RecordId};
+use crate::plan::act::COMPACT;
+use crate::plan::topics::COMPACTED;
 use crate::plan::{Args, Plan};
-use crate::workload::{BROKERS_CHOICE, Payload, PlanPartition, RecordId, client};
+use crate::workload::operation::Operation;
+use crate::workload::{BROKERS_CHOICE, RunContext, client};
 
-/// The compacted topic.
-pub(crate) const COMPACTED: PlanPartition = PlanPartition { topic: 2_000, partition: 0 };
 /// The number of its producer, which no producer of a plan has.
 const SENDER: u16 = u16::MAX;
 /// The time limit of a request.
@@ -32,8 +33,8 @@ const REREAD: Duration = Duration::from_millis(250);
 const FILLER: u64 = 80;
 
 /// The operation.
-pub(super) const OPERATION: Operation = Operation {
-    name: "compact",
+pub(crate) const OPERATION: Operation = Operation {
+    name: COMPACT,
     what: "writes and reads a topic with few keys while it is compacted",
     guarantees: &["L16"],
     numbers: &[
@@ -81,12 +82,6 @@ pub(super) const OPERATION: Operation = Operation {
         })
     },
 };
-
-/// `delete.retention.ms` of the plan's compacted topic, if there is one.
-pub(crate) fn retention_ms(plan: &Plan) -> Option<u64> {
-    let act = plan.acts.iter().find(|act| act.kind == OPERATION.name)?;
-    Some(act.args.get("retention_ms").unwrap_or(0))
-}
 
 /// Creates the topic, however long it takes.
 async fn make(context: &RunContext, runtime: &Runtime, args: &Args) {

@@ -5,20 +5,19 @@ use std::time::Duration;
 
 use milena_client::NewTopic;
 
-use super::Operation;
-use crate::oracle::Observation;
+use crate::observation::Observation;
 use crate::plan::Args;
+use crate::plan::topics::UNUSED_TOPICS;
+use crate::workload::operation::Operation;
 use crate::workload::{BROKERS_CHOICE, client};
 
-/// The number of the first unused topic.
-pub(crate) const UNUSED_TOPICS: u16 = 1_000;
 /// The most unused topics.
 const UNUSED_TOPICS_MAX: u64 = 20;
 /// The time limit of a request.
 const REQUEST: Duration = Duration::from_secs(3);
 
 /// The operation.
-pub(super) const OPERATION: Operation = Operation {
+pub(crate) const OPERATION: Operation = Operation {
     name: "create-topic",
     what: "creates an unused topic, whose name may exist already",
     guarantees: &["L8", "C8"],

@@ -7,22 +7,18 @@ use std::time::Duration;
 
 use milena_runtime::Runtime;
 use milena_types::{Offset, TopicId};
+use milena_world::{DiskControl, DiskEffect, DiskFault, DiskOp, FileKind};
 
-use super::Operation;
-use super::recreate_topic::{RECREATED_TOPICS, Reborn, RunEnded};
-use crate::campaign::RunContext;
-use crate::oracle::Observation;
-use crate::plan::Args;
+use super::recreate_topic::{Reborn, RunEnded};
+use crate::observation::Observation;
+use crate::plan::topics::{CLEANED_TOPICS, CLEANED_TOPICS_MAX, cleaned_partitions};
+use crate::plan::{Args, PlanPartition};
+use crate::workload::operation::Operation;
 use crate::workload::transaction::named;
-use crate::workload::{PlanPartition, client};
-use crate::{DiskControl, DiskEffect, DiskFault, DiskOp, FileKind};
+use crate::workload::{RunContext, client};
 
 /// The operation's name.
 const NAME: &str = "delete-cleaned";
-/// The number of the first topic.
-const FIRST: u16 = RECREATED_TOPICS + 100;
-/// The most topics.
-const TOPICS_MAX: u16 = 3;
 /// So many batches fill more than one segment.
 const BATCHES: i32 = 4;
 /// How long it waits for the cleaner.
@@ -34,7 +30,7 @@ const OPS: [(&str, DiskOp); 4] =
     [("open", DiskOp::Open), ("write", DiskOp::Write), ("sync", DiskOp::Sync), ("name", DiskOp::Name)];
 
 /// The operation.
-pub(super) const OPERATION: Operation = Operation {
+pub(crate) const OPERATION: Operation = Operation {
     name: NAME,
     what: "deletes several compacted topics, or first their records, while the cleaner works on one of them",
     guarantees: &["L16", "L17", "L18"],
@@ -44,7 +40,7 @@ pub(super) const OPERATION: Operation = Operation {
         // it takes long to simulate
         if work.random.below(2) == 0 {
             let args = Args::new()
-                .with("topics", work.random.between(2, u64::from(TOPICS_MAX)))
+                .with("topics", work.random.between(2, u64::from(CLEANED_TOPICS_MAX)))
                 .with("slow_us", work.random.between(60_000, 600_000))
                 .with("op", work.pick(&OPS).0)
                 .with("what", work.pick(&["topics", "topics", "records"]));
@@ -61,18 +57,9 @@ pub(super) const OPERATION: Operation = Operation {
     },
 };
 
-fn partitions() -> impl Iterator<Item = PlanPartition> {
-    (FIRST..FIRST + TOPICS_MAX).map(|topic| PlanPartition { topic, partition: 0 })
-}
-
-/// Whether `dir` belongs to a topic of this operation.
-pub(crate) fn is_cleaned_and_deleted(dir: &str) -> bool {
-    partitions().any(|tp| tp.to_string() == dir)
-}
-
 async fn run(context: &RunContext, runtime: &Runtime, args: &Args) -> Result<(), RunEnded> {
     let mut topics: Vec<(PlanPartition, Reborn, TopicId)> = Vec::new();
-    for tp in partitions().take(args.get("topics").unwrap_or(1)) {
+    for tp in cleaned_partitions().take(args.get("topics").unwrap_or(1)) {
         let mut topic = Reborn::new(context, runtime, tp.topic, true);
         topic.init_producer_id().await?;
         let id = topic.make().await?;
@@ -116,8 +103,9 @@ async fn until_cleaning(
     let (world, name) = (&context.cluster.world, args.get::<String>("op").unwrap_or_default());
     let op = OPS.iter().find(|(known, _)| *known == name).map_or(DiskOp::Write, |(_, op)| *op);
     // all topics of this operation, and no other, begin with these characters
-    let fault =
-        DiskFault::once(op, DiskEffect::Slow(slow)).under(&format!("t{}", FIRST / 10)).of(FileKind::Cleaned);
+    let fault = DiskFault::once(op, DiskEffect::Slow(slow))
+        .under(&format!("t{}", CLEANED_TOPICS / 10))
+        .of(FileKind::Cleaned);
     let disks: Vec<DiskControl> =
         context.cluster.members().flat_map(|member| member.disks().collect::<Vec<_>>()).collect();
     disks.iter().for_each(|disk| disk.inject(fault.clone()));

@@ -10,12 +10,11 @@ use milena_wire::messages::delete_records_request::{
     DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
 };
 
-use super::Operation;
-use crate::campaign::RunContext;
-use crate::oracle::Observation;
-use crate::plan::Args;
+use crate::observation::Observation;
+use crate::plan::{Args, PlanPartition};
+use crate::workload::operation::Operation;
 use crate::workload::read::latest;
-use crate::workload::{PlanPartition, client, leader};
+use crate::workload::{RunContext, client, leader};
 
 /// The time limit of a request.
 const REQUEST: Duration = Duration::from_secs(3);
@@ -23,7 +22,7 @@ const REQUEST: Duration = Duration::from_secs(3);
 const ALL: i64 = 100;
 
 /// The operation.
-pub(super) const OPERATION: Operation = Operation {
+pub(crate) const OPERATION: Operation = Operation {
     name: "delete-records",
     what: "deletes some or all records of a partition in use, or asks for more than there are",
     guarantees: &["L17", "L8"],

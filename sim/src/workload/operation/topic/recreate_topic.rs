@@ -15,14 +15,13 @@ use milena_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTo
 use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
 use milena_wire::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
 
-use super::{Act, Operation};
-use crate::campaign::RunContext;
-use crate::oracle::{Observation, OfId};
-use crate::plan::{Args, Plan};
-use crate::workload::{BROKERS_CHOICE, Payload, PlanPartition, RecordId, client, leader};
+use crate::observation::{Observation, OfId, Payload, RecordId};
+use crate::plan::act::{RECREATE_TOPIC, reborn};
+use crate::plan::topics::RECREATED_TOPICS;
+use crate::plan::{Args, Plan, PlanPartition};
+use crate::workload::operation::Operation;
+use crate::workload::{BROKERS_CHOICE, RunContext, client, leader};
 
-/// The number of the first topic that is deleted and created again.
-pub(crate) const RECREATED_TOPICS: u16 = 3_000;
 /// The time limit of a request.
 const REQUEST: Duration = Duration::from_secs(3);
 /// How long to wait before a retry.
@@ -33,8 +32,8 @@ const FILLER: usize = 40;
 const FETCH_BYTES: i32 = 1_000_000;
 
 /// The operation.
-pub(super) const OPERATION: Operation = Operation {
-    name: "recreate-topic",
+pub(crate) const OPERATION: Operation = Operation {
+    name: RECREATE_TOPIC,
     what: "writes to a topic, deletes it, and creates it again with the same name, several times",
     guarantees: &["L18"],
     numbers: &["number", "lives", "batches", "pause_us", "compacted"],
@@ -278,12 +277,6 @@ impl Reborn {
             }
         }
     }
-}
-
-/// The partition that `act` creates repeatedly, if it does, and whether it is compacted.
-pub(crate) fn reborn(act: &Act) -> Option<(PlanPartition, bool)> {
-    let number = (act.kind == OPERATION.name).then(|| act.args.get::<u16>("number").unwrap_or(1))?;
-    Some((partition_of(RECREATED_TOPICS + number), act.args.get("compacted") == Ok(1)))
 }
 
 fn partition_of(topic: u16) -> PlanPartition {

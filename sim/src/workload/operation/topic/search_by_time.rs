@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use milena_client::{FetchOptions, OffsetSpec};
 use milena_types::{Offset, Timestamp};
+use milena_world::{Salt, Stream};
 
-use super::Operation;
-use crate::entropy::{Salt, Stream};
-use crate::oracle::Observation;
-use crate::plan::Args;
+use crate::observation::Observation;
+use crate::plan::{Args, PlanPartition};
+use crate::workload::client;
+use crate::workload::operation::Operation;
 use crate::workload::read::{fetch, latest};
-use crate::workload::{PlanPartition, client};
 
 /// The time limit of a request.
 const REQUEST: Duration = Duration::from_secs(3);
@@ -25,7 +25,7 @@ const AT_END_PERCENT: u64 = 40;
 const NEAR_END: u64 = 20;
 
 /// The operation.
-pub(super) const OPERATION: Operation = Operation {
+pub(crate) const OPERATION: Operation = Operation {
     name: "search-by-time",
     what: "searches a partition by timestamps of records that it has read, and for the newest record",
     guarantees: &["D7", "L14"],

@@ -1,19 +1,20 @@
 //! An idempotent producer that sends its last batch again after a long time. Meanwhile a second producer has replaced the
 //! record, compaction has removed it, and another replica may lead. The answer must still be the first offset.
-//! `plan/transactions.rs` draws it.
+//! `draw/transactions.rs` draws it.
 
 use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
 
-use super::Operation;
-use crate::oracle::OfTransaction;
+use crate::observation::OfTransaction;
+use crate::plan::transactions::{KEYED, RESEND};
+use crate::workload::operation::Operation;
 use crate::workload::transaction::wire::{Batch, Sender};
-use crate::workload::transaction::{AGAIN, Actor, KEYED, RESEND};
+use crate::workload::transaction::{AGAIN, Actor};
 
 /// How many records the second producer writes in between.
 const BETWEEN: i32 = 5;
 
 /// The operation.
-pub(super) const OPERATION: Operation = Operation {
+pub(crate) const OPERATION: Operation = Operation {
     name: RESEND,
     what: "sends a batch again after compaction and elections",
     guarantees: &["I1", "L14"],

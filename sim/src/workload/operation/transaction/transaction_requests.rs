@@ -1,7 +1,7 @@
 //! A transactional producer that writes its requests itself, to do what `milena-client` avoids. With version 1 it keeps
 //! its epoch from one transaction to the next, as librdkafka does. With version 2 the EndTxn, the markers and a batch of
 //! one transaction arrive late, on other connections, in the middle of the next one (KAFKA-17754, KIP-1228).
-//! `plan/transactions.rs` draws it.
+//! `draw/transactions.rs` draws it.
 
 use std::collections::BTreeMap;
 
@@ -18,14 +18,16 @@ use milena_wire::messages::write_txn_markers_request::{
 };
 use milena_wire::{Request, Str};
 
-use super::Operation;
-use crate::oracle::OfTransaction;
+use crate::observation::OfTransaction;
+use crate::plan::PlanPartition;
+use crate::plan::transactions::REQUESTS;
+use crate::workload::leader;
+use crate::workload::operation::Operation;
 use crate::workload::transaction::wire::Sender;
-use crate::workload::transaction::{AGAIN, Actor, REQUESTS, named};
-use crate::workload::{PlanPartition, leader};
+use crate::workload::transaction::{AGAIN, Actor, named};
 
 /// The operation.
-pub(super) const OPERATION: Operation = Operation {
+pub(crate) const OPERATION: Operation = Operation {
     name: REQUESTS,
     what: "runs transactions whose batches, EndTxn requests and markers arrive late",
     guarantees: &["X1", "X2", "X4", "I1"],

@@ -1,21 +1,22 @@
 //! One process of an application with transactions, and what happens to it after `us` microseconds.
-//! `plan/transactions.rs` draws it.
+//! `draw/transactions.rs` draws it.
 
 use std::time::Duration;
 
-use super::Operation;
-use crate::campaign::RunContext;
+use milena_world::Node;
+
 use crate::fault::impact::RETRANSMISSION;
-use crate::node::Node;
-use crate::oracle::disruptions::Scope;
-use crate::workload::transaction::PRODUCER;
+use crate::oracle::progress::disruptions::Scope;
+use crate::plan::transactions::PRODUCER;
+use crate::workload::RunContext;
+use crate::workload::operation::Operation;
 use crate::workload::transaction::application::{Application, config};
 
 /// How long a process is frozen or cut off: longer than its session in the group, and than some transactions may take.
 const AWAY: Duration = Duration::from_secs(2);
 
 /// The operation.
-pub(super) const OPERATION: Operation = Operation {
+pub(crate) const OPERATION: Operation = Operation {
     name: PRODUCER,
     what: "writes or processes records in transactions, until it crashes or is fenced",
     guarantees: &["X1", "X2", "X7", "X8"],

@@ -1,14 +1,16 @@
 //! Creates the topics for transactions, keeps the cleaner busy on them and on the topics of coordinators, and reads them
-//! with `read_committed`. `stuck=1` adds a check at the end of the run. `plan/transactions.rs` draws it.
+//! with `read_committed`. `stuck=1` adds a check at the end of the run. `draw/transactions.rs` draws it.
 
 use milena_client::{ConfigChange, Configured, Isolation, OffsetSpec};
 use milena_runtime::Lane;
 use milena_types::Offset;
 
-use super::Operation;
-use crate::oracle::{Awaited, OfTransaction};
-use crate::workload::transaction::{AGAIN, Actor, INPUT, KEYED, OUTPUT, PARTITIONS, SETUP, STATE_TOPIC};
-use crate::workload::{GROUPS_TOPIC, PlanPartition};
+use crate::observation::{Awaited, OfTransaction};
+use crate::plan::PlanPartition;
+use crate::plan::topics::GROUPS_TOPIC;
+use crate::plan::transactions::{INPUT, KEYED, OUTPUT, PARTITIONS, SETUP, STATE_TOPIC};
+use crate::workload::operation::Operation;
+use crate::workload::transaction::{AGAIN, Actor};
 
 /// The longest pause between two fetches of a partition, in microseconds.
 const PAUSE_US: u64 = 400_000;
@@ -17,7 +19,7 @@ const SEGMENT_BYTES_MIN: u64 = 600;
 const STATE_SEGMENT_BYTES_MIN: u64 = 4_000;
 
 /// The operation.
-pub(super) const OPERATION: Operation = Operation {
+pub(crate) const OPERATION: Operation = Operation {
     name: SETUP,
     what: "reads the records of transactions with read_committed, while they are compacted",
     guarantees: &["X1", "X2", "X3", "L7"],

@@ -1,0 +1,5 @@
+//! Oracles of topics that are created, altered and deleted.
+
+pub(super) mod altered;
+pub(super) mod reborn;
+pub(super) mod topic_lost;

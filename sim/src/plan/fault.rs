@@ -1,0 +1,127 @@
+//! A fault as a value, and what it means for the checks of a run. The families in `fault/` create and perform it.
+
+use super::act::VOTERS;
+use super::{Args, Plan};
+
+/// The argument with the number of the node, from 0; the first if it is missing.
+pub(crate) const NODE: &str = "node";
+/// The argument with the number of the disk.
+pub(crate) const DISK: &str = "disk";
+/// Faults after which the node is gone or still reachable by the others, so that none of its heartbeats is lost.
+pub(crate) const NEVER_SILENT: [&str; 14] = [
+    "absent",
+    "kill",
+    "power",
+    "stop",
+    "cut",
+    "swizzle",
+    "reset",
+    "slow-network",
+    "hold",
+    "outcast",
+    "clock-jump",
+    "short-reads",
+    "failed-sync",
+    "evict",
+];
+
+/// A fault of a plan.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Fault {
+    /// When it begins, in microseconds of virtual time.
+    pub at_us: u64,
+    /// The kind.
+    pub kind: String,
+    /// The arguments.
+    pub args: Args,
+    /// What faults of its kind may do.
+    pub(crate) harm: Harm,
+}
+
+/// What a fault may do to a node. The fields are those of its `Kind`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Harm {
+    pub(crate) data_loss: DataLoss,
+    pub(crate) needs_restart: bool,
+    pub(crate) affects_disk: bool,
+}
+
+/// The data that a fault may destroy on a disk, from least to most.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum DataLoss {
+    /// Nothing that was written.
+    Nothing,
+    /// Nothing, but the process did not stop cleanly, and other nodes cannot tell that from a power loss.
+    Unclean,
+    /// Data that was not synced.
+    Unsynced,
+    /// Any bytes: the disk has others than were synced.
+    Corruption,
+    /// Everything.
+    Disk,
+}
+
+impl Fault {
+    /// The data that it may destroy.
+    pub fn data_loss(&self) -> DataLoss {
+        self.harm.data_loss
+    }
+
+    /// Whether the node may need a restart after the repair.
+    pub fn needs_restart(&self) -> bool {
+        self.harm.needs_restart
+    }
+
+    /// Whether it affects a disk.
+    pub fn affects_disk(&self) -> bool {
+        self.harm.affects_disk
+    }
+
+    /// The node that it affects, or whose link to a client it affects.
+    pub fn node(&self) -> u16 {
+        self.args.find(NODE).ok().flatten().unwrap_or(0)
+    }
+
+    /// Whether it has an argument for the node.
+    pub(crate) fn has_node(&self) -> bool {
+        matches!(self.args.find::<u16>(NODE), Ok(Some(_)))
+    }
+
+    /// The same fault of another node.
+    #[must_use]
+    pub(crate) fn on_node(self, node: u16) -> Fault {
+        let args = self.args.without(NODE);
+        Fault { args: if node > 0 { args.with(NODE, node) } else { args }, ..self }
+    }
+
+    /// Whether the node may go on without being heard, so that another node leads in its place.
+    fn may_be_silent(&self) -> bool {
+        !NEVER_SILENT.contains(&self.kind.as_str())
+    }
+
+    /// The disk of the node that it affects, if any.
+    pub fn disk(&self) -> u16 {
+        self.args.find(DISK).ok().flatten().unwrap_or(0)
+    }
+
+    /// The same fault of another disk. A fault that affects no disk stays as it is.
+    #[must_use]
+    pub(crate) fn on_disk(self, disk: u16) -> Fault {
+        if self.affects_disk() && disk > 0 {
+            Fault { args: self.args.with(DISK, disk), ..self }
+        } else {
+            self
+        }
+    }
+}
+
+impl Plan {
+    /// Whether a former leader may go on answering clients that have not heard of the new one, with old but true
+    /// data.
+    pub fn may_have_two_leaders(&self) -> bool {
+        // a controller that is removed while it leads looks for its successor only after an election timeout, and a
+        // short session of its broker expires before that
+        let removes_voters = self.acts.iter().any(|act| act.kind == VOTERS);
+        self.nodes > 1 && (removes_voters || self.faults.iter().any(Fault::may_be_silent))
+    }
+}

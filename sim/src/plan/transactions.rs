@@ -1,0 +1,68 @@
+//! What a plan says about transactions: their operations and topics, and what their coordinators need.
+
+use std::time::Duration;
+
+use milena_types::internal_topics;
+
+use super::Plan;
+use super::topics::{GROUPS, PlanPartition};
+
+// The names of the operations.
+pub(crate) const SETUP: &str = "transactions";
+pub(crate) const PRODUCER: &str = "transactional-producer";
+pub(crate) const REQUESTS: &str = "transaction-requests";
+pub(crate) const RESEND: &str = "resend";
+
+/// The topic of transaction coordinators, and its number in a [`PlanPartition`].
+pub(crate) const STATE_TOPIC: &str = internal_topics::TRANSACTION_STATE;
+pub(crate) const STATE: u16 = 10_001;
+
+pub(crate) const INPUT: [PlanPartition; 2] =
+    [PlanPartition { topic: 4_000, partition: 0 }, PlanPartition { topic: 4_000, partition: 1 }];
+pub(crate) const OUTPUT: PlanPartition = PlanPartition { topic: 4_001, partition: 0 };
+pub(crate) const KEYED: PlanPartition = PlanPartition { topic: 4_002, partition: 0 };
+pub(crate) const PARTITIONS: [PlanPartition; 4] = [INPUT[0], INPUT[1], OUTPUT, KEYED];
+
+/// The timeout of the transactions of the final checks.
+pub(crate) const LAST_TIMEOUT: Duration = Duration::from_secs(5);
+/// The number of partitions of each coordinator's topic. Kafka's 50 take long to simulate.
+const STATE_PARTITIONS: u16 = 2;
+
+impl Plan {
+    /// Whether the topics for transactions are created, and checked at the end.
+    pub(crate) fn has_transactions(&self) -> bool {
+        self.acts.iter().any(|act| act.kind == SETUP)
+    }
+
+    /// The longest timeout of a transaction, including those of the final checks.
+    pub(crate) fn transaction_timeout(&self) -> Duration {
+        let timeouts = self.acts.iter().filter_map(|act| act.args.get("timeout_ms").ok());
+        timeouts.map(Duration::from_millis).fold(LAST_TIMEOUT, Duration::max)
+    }
+
+    /// The partitions that transactions need, with those of coordinators.
+    pub(crate) fn transaction_partitions(&self) -> impl Iterator<Item = PlanPartition> + use<> {
+        let of = |topic| (0..STATE_PARTITIONS).map(move |partition| PlanPartition { topic, partition });
+        let all = PARTITIONS.into_iter().chain(of(STATE)).chain(of(GROUPS));
+        self.has_transactions().then_some(all).into_iter().flatten()
+    }
+
+    /// Adds the properties that transactions need, unless `text` has them.
+    pub(super) fn with_transaction_properties(&self, mut text: String) -> String {
+        let needed = [
+            ("transaction.state.log.num.partitions", STATE_PARTITIONS),
+            ("transaction.state.log.replication.factor", self.replicas()),
+            ("transaction.state.log.min.isr", self.min_insync_replicas()),
+            ("offsets.topic.num.partitions", STATE_PARTITIONS),
+            ("offsets.topic.replication.factor", self.replicas()),
+            ("group.min.session.timeout.ms", 100),
+            ("group.initial.rebalance.delay.ms", 0),
+        ];
+        for (key, value) in needed.into_iter().filter(|_| self.has_transactions()) {
+            if !text.contains(&format!("\n{key}=")) {
+                text.push_str(&format!("{key}={value}\n"));
+            }
+        }
+        text
+    }
+}

@@ -1,0 +1,7 @@
+//! Operations of consumer groups.
+
+pub(super) mod commit_offsets;
+pub(super) mod compact_groups;
+pub(super) mod disturb_member;
+pub(super) mod group_member;
+pub(super) mod heartbeats;
