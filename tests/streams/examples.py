@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the examples of milena-streams and scenarios.rs against Milena and against Apache Kafka.
+"""Runs the examples of milena-streams and sim/tests/suite/streams/scenarios.rs against Milena and against Apache Kafka.
 
     tests/with-milena tests/streams/examples.py [--only milena|kafka]
 """

@@ -7,5 +7,15 @@ use std::process::ExitCode;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
+    // A panic of the simulated product is a result, which is caught, saved and shrunk. This is no compile error,
+    // so that the whole workspace can be built with the profile of `milena`.
+    if cfg!(panic = "abort") {
+        eprintln!(
+            "error: this simulator was built with `panic = \"abort\"` and cannot catch panics; \
+             use `cargo sim` or `cargo campaign`"
+        );
+        return ExitCode::FAILURE;
+    }
+
     milena_sim::command::main()
 }

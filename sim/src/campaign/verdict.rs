@@ -37,9 +37,14 @@ mod tests {
             };
             Report { hash, broken: Some(broken), ..Report::default() }
         };
-        assert!(verdict(&broke, &report("order", "aa", 7)).contains("the same events"));
-        assert!(verdict(&broke, &report("order", "aa", 8)).contains("other events"));
-        assert!(verdict(&broke, &report("panic", "bb", 8)).contains("breaks panic/bb now"));
-        assert!(verdict(&broke, &Report::default()).contains("nothing now"));
+        let reports =
+            [report("order", "aa", 7), report("order", "aa", 8), report("panic", "bb", 8), Report::default()];
+
+        insta::assert_snapshot!(reports.map(|report| verdict(&broke, &report)).join("\n"), @r"
+        it breaks order/aa with the same events as when it was saved
+        it breaks order/aa as when it was saved, with other events
+        it broke order/aa when it was saved, and breaks panic/bb now
+        it broke order/aa when it was saved, and breaks nothing now
+        ");
     }
 }

@@ -69,17 +69,24 @@ impl Failures {
         self.last.map_or_else(String::new, |place| describe(&self.all[place]))
     }
 
-    /// Prints each kind of failure once, the most frequent first.
-    pub(super) fn print_by_fingerprint(&self) {
+    /// Lines with each kind of failure once, the most frequent first.
+    pub(super) fn by_fingerprint(&self) -> Vec<String> {
         let mut kinds: BTreeMap<&str, Vec<&Failed>> = BTreeMap::new();
         self.all.iter().for_each(|failed| kinds.entry(&failed.fingerprint).or_default().push(failed));
         let mut kinds: Vec<_> = kinds.into_values().collect();
         kinds.sort_by_key(|kind| std::cmp::Reverse(kind.len()));
+
+        let mut lines = Vec::new();
         for kind in kinds {
             let Failed { seed, rule, fingerprint, message, file } = kind[0];
-            say!("{:>5} times {rule}/{fingerprint}, first by seed {seed}: {message}", kind.len());
-            say!("      cargo sim replay {file}\n      cargo sim shrink {file}", file = file.display());
+            lines.push(format!(
+                "{:>5} times {rule}/{fingerprint}, first by seed {seed}: {message}",
+                kind.len()
+            ));
+            lines.push(format!("      cargo sim replay {}", file.display()));
+            lines.push(format!("      cargo sim shrink {}", file.display()));
         }
+        lines
     }
 
     pub(super) fn json(&self) -> Value {
@@ -90,5 +97,64 @@ impl Failures {
             })
         };
         self.all.iter().map(one).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::time::Duration;
+
+    use milena_world::{Failure, RunResult};
+
+    use super::*;
+    use crate::oracle::Counts;
+    use crate::plan::Plan;
+    use crate::run::Outcome;
+
+    const AT: Duration = Duration::from_millis(1_250);
+
+    /// The report of a small plan whose run ended with `failure`. Its hash is fixed, so that no change of the world
+    /// changes the snapshots.
+    fn report(seed: u64, failure: Option<Failure>) -> Report {
+        let text = format!(
+            "milena-plan form=2\nworld seed={seed}\ntopic\nproducer records=3\nfault at_us=900 kind=power down_us=5000"
+        );
+        let plan: Plan = text.parse().unwrap();
+        let empty = milena_world::run(seed, AT, |_| async {});
+        let result = RunResult { failure, hash: 0xfeed, ..empty };
+        Report::of(&Outcome { plan, result, counts: Counts::default() }, true)
+    }
+
+    fn lost(offset: i64) -> Option<Failure> {
+        let message = format!("the record at offset {offset} of t0-0 is missing\nit was acknowledged");
+        Some(Failure::Oracle { oracle: "acknowledged-lost", message, at: AT })
+    }
+
+    #[test]
+    fn what_a_user_sees_of_failing_seeds() {
+        let root = std::env::temp_dir().join(format!("milena-failures-{}", std::process::id()));
+        let panic =
+            Failure::Panic { node: "n1".to_owned(), task: "committer", message: "a gap".to_owned(), at: AT };
+        let reports = [
+            report(42, lost(17)),
+            report(3, Some(panic)),
+            report(5, None),
+            report(9, lost(2)),
+            report(50, Some(Failure::Deadlock { since: AT })),
+        ];
+
+        let mut failures = Failures::new(&root, "0123456789ab".to_owned());
+        for report in &reports {
+            assert_eq!(failures.take_in(report).unwrap(), report.broken.is_some());
+        }
+        let saved = fs::read_to_string(root.join("target/sim/failures/acknowledged-lost-42.plan")).unwrap();
+        fs::remove_dir_all(&root).unwrap();
+
+        let of_run: Vec<String> = failures.all.iter().map(describe).collect();
+        insta::assert_snapshot!("run", of_run.join("\n"));
+        insta::assert_snapshot!("hunt", failures.by_fingerprint().join("\n"));
+        insta::assert_snapshot!("json", format!("{:#}", failures.json()));
+        insta::assert_snapshot!("saved_plan", saved);
     }
 }

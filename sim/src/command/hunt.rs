@@ -102,7 +102,9 @@ fn print_summary(hunt: &Hunt, from: u64, tally: &Tally, failures: &Failures, ela
     for (name, sum, runs) in tally.iter().filter(|(name, ..)| name.starts_with("mark: ")) {
         say!("{:>5}  {} ({sum} times)", runs * 1000 / tally.runs.max(1), &name["mark: ".len()..]);
     }
-    failures.print_by_fingerprint();
+    for line in failures.by_fingerprint() {
+        say!("{line}");
+    }
     say!(
         "{} seeds from {from}, {} failed; {seconds:.0} s, {per_second:.1} seeds a second, {hours_an_hour:.0} \
          simulated hours an hour",

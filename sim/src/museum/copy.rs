@@ -71,7 +71,7 @@ impl PatchedCopy {
         }
         // cargo names what it builds of a workspace by the paths within it. With the same profile the next build of the
         // sources would use the copy's crates, with the bug in them
-        command.env("CARGO_PROFILE_DEV_DEBUG", "none").env("CARGO_PROFILE_RELEASE_DEBUG", "none");
+        command.env("CARGO_PROFILE_DEV_DEBUG", "none").env("CARGO_PROFILE_CAMPAIGN_DEBUG", "none");
         // the patch is a few lines: most of the crates above need not be generated again
         command.env("CARGO_INCREMENTAL", "1");
         command
@@ -79,23 +79,29 @@ impl PatchedCopy {
 
     /// Builds the simulator and returns its path.
     fn build(&self) -> Result<PathBuf, String> {
-        let arguments = ["build", "--release", "--quiet", "--package", "milena-sim", "--bin", "sim"];
+        let arguments =
+            ["build", "--profile", "campaign", "--quiet", "--package", "milena-sim", "--bin", "sim"];
         run(self.cargo().args(arguments), "building the copy")?;
-        Ok(self.folder.join("build/release/sim"))
+        Ok(self.folder.join("build/campaign/sim"))
     }
 
     /// Runs the unit tests of the changed crates. An error has their output: they find the bug.
     pub fn passes_unit_tests(&self, bug: &PlantedBug) -> Result<(), String> {
-        let crate_of = |file: &str| Some(file.strip_prefix("src/")?.split_once('/')?.0.to_owned());
-        let crates: BTreeSet<String> = bug.patch.folders().into_iter().filter_map(crate_of).collect();
+        let packages: BTreeSet<String> = bug.patch.folders().into_iter().filter_map(package_of).collect();
+
         let mut command = self.cargo();
         command.args(["test", "--quiet", "--lib"]);
-        for name in crates {
-            let package = if name == "milena" { name } else { format!("milena-{name}") };
-            command.args(["--package", &package]);
+        for package in &packages {
+            command.args(["--package", package]);
         }
         run(&mut command, "the crate's unit tests")
     }
+}
+
+/// The package that has `folder`, which is under `src/LAYER/CRATE`.
+fn package_of(folder: &str) -> Option<String> {
+    let name = folder.strip_prefix("src/")?.split('/').nth(1)?;
+    Some(if name == "milena" { name.to_owned() } else { format!("milena-{name}") })
 }
 
 /// Makes `tree` equal to the sources, except for ignored files. Files that are equal are not written, so that cargo
@@ -138,4 +144,17 @@ fn run(command: &mut Command, what: &str) -> Result<(), String> {
     }
     let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     Err(format!("{what} failed:\n{stderr}{stdout}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_folder_belongs_to_the_package_of_its_crate() {
+        assert_eq!(package_of("src/storage/log/src").as_deref(), Some("milena-log"));
+        assert_eq!(package_of("src/server/broker/src/handler").as_deref(), Some("milena-broker"));
+        assert_eq!(package_of("src/cli/milena/src").as_deref(), Some("milena"));
+        assert_eq!(package_of("sim/src"), None);
+    }
 }

@@ -7,12 +7,12 @@ mod saved;
 use std::fmt;
 use std::str::FromStr;
 
-use crate::plan::read_line;
 use check::Part;
 pub use saved::{Broke, SavedPlan};
 
 use crate::plan::{
     Act, Args, Codec, Fault, Last, Made, Mode, Plan, PlanError, Producer, Reader, ReaderKind, Topic,
+    read_line,
 };
 
 /// The first line, which has the version of the format.

@@ -39,7 +39,9 @@ fn processes_agree() {
     }
     let child = || {
         let mut command = std::process::Command::new(std::env::current_exe().unwrap());
-        command.args(["--exact", "processes_agree", "--nocapture"]).env("MILENA_SIM_CHILD", "1");
+        command
+            .args(["--exact", "mini_cluster::processes_agree", "--nocapture"])
+            .env("MILENA_SIM_CHILD", "1");
         let output = String::from_utf8(command.output().unwrap().stdout).unwrap();
         output.split_once("HASH ").unwrap_or_else(|| panic!("{output}")).1[..16].to_owned()
     };

@@ -54,14 +54,14 @@ fn a_difference_is_reported_with_its_line() {
     let played = play(&scenario);
     let wrong = differences(Path::new("some.txt"), &scenario, &played);
     assert_eq!(wrong.len(), 3, "{wrong:?}");
-    assert!(wrong[0].starts_with("some.txt:5: `create-topic a` has another output"), "{}", wrong[0]);
-    assert!(wrong[0].contains("- a has 2 partitions") && wrong[0].contains("+ a has 1 partition"));
-    assert!(
-        wrong[1].starts_with("some.txt:9:") && wrong[1].contains("the high watermark is 0"),
-        "{}",
-        wrong[1]
-    );
-    assert!(wrong[2].contains("n1 serves"));
+    insta::assert_snapshot!(wrong.join("\n"), @r"
+    some.txt:5: `create-topic a` has another output (--rewrite updates the file)
+      - a has 2 partitions
+      + a has 1 partition
+    some.txt:9: `expect high-watermark a-0 7`: the high watermark is 0
+    some.txt:11: `expect down n1`: n1 serves
+    ");
+
     // the output is updated; failed expectations stay
     let again = Scenario::read(&scenario.rewritten(&played.said)).unwrap();
     assert_eq!(differences(Path::new("some.txt"), &again, &play(&again)).len(), 2);

@@ -14,8 +14,8 @@ use milena_runtime::{Lane, Runtime};
 use milena_types::{HighWatermark, NodeId, Offset, Uuid};
 use milena_world::{Node, World, start};
 
-use crate::controller::{ControllerLink, TestController};
-use crate::faulty_leader::{Faulty, FaultyLeader};
+use super::controller::{ControllerLink, TestController};
+use super::faulty_leader::{Faulty, FaultyLeader};
 
 pub const PORT: u16 = 9092;
 pub const DATA: &str = "/data";

@@ -4,19 +4,12 @@
 
 use milena_world::{Node, RunResult, Salt, World, run};
 
-#[path = "replication/controller.rs"]
 mod controller;
-#[path = "replication/disks.rs"]
 mod disks;
-#[path = "replication/faulty_leader.rs"]
 mod faulty_leader;
-#[path = "replication/log_starts.rs"]
 mod log_starts;
-#[path = "replication/member.rs"]
 mod member;
-#[path = "replication/streams_groups.rs"]
 mod streams_groups;
-#[path = "replication/topic_changes.rs"]
 mod topic_changes;
 
 use std::collections::BTreeMap;

@@ -164,15 +164,7 @@ const SECTIONS: &[Section] = &[
     Section {
         name: "sweeps",
         shows: "in the simulator, each disk fault has the effect in its table, log directories fail alone, only dead brokers are fenced, and replicas stay equal",
-        command: &[
-            "cargo",
-            "test",
-            "--workspace",
-            "--test=disk_faults",
-            "--test=fencing",
-            "--test=log_directories",
-            "--test=replication",
-        ],
+        command: &["cargo", "test", "--workspace", "--test=sweeps"],
     },
     Section {
         name: "double-run",
@@ -180,13 +172,14 @@ const SECTIONS: &[Section] = &[
         command: &[
             "cargo",
             "test",
-            "--release",
-            "-p",
-            "milena-sim",
-            "--test",
-            "double_run",
-            "--test",
-            "double",
+            "--profile=campaign",
+            "--package=milena-sim",
+            "--package=milena-world",
+            "--test=suite",
+            "--",
+            "double_run::",
+            "mini_cluster::",
+            "double::",
         ],
     },
     Section {

@@ -1,0 +1,14 @@
+//! The tests of the simulator that `cargo test` runs. They are one program, since each would link the whole product.
+
+mod companions;
+mod control_plane;
+mod double_run;
+mod found;
+mod help;
+mod mini_cluster;
+mod page;
+mod pool;
+mod scenarios;
+mod scrub;
+mod streams;
+mod view;
