@@ -12,12 +12,12 @@ use milena_wire::Str;
 use milena_wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
 use milena_wire::messages::metadata_response::MetadataResponse;
 
-use crate::backoff::backoff;
-use crate::coordinator::Coordinators;
+use crate::connection::backoff::backoff;
+use crate::connection::known_coordinators::Coordinators;
+use crate::connection::pool::{Pool, Purpose};
+use crate::connection::preferred_replica::PreferredReplicas;
+use crate::connection::staggered::first_to_succeed;
 use crate::metadata::Leader;
-use crate::pool::{Pool, Purpose};
-use crate::preferred_replica::PreferredReplicas;
-use crate::staggered::first_to_succeed;
 use crate::{ClientConfig, ClientError, Cluster, HostPort, Security};
 
 /// When a broker has not answered for this long, another one is tried in parallel. The operating system

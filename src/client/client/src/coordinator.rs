@@ -24,7 +24,8 @@ use milena_wire::Str;
 use milena_wire::messages::find_coordinator_request::FindCoordinatorRequest;
 
 use crate::client::Question;
-use crate::pool::Purpose;
+use crate::connection::known_coordinators::{Coordinator, FoundCoordinators};
+use crate::connection::pool::Purpose;
 use crate::{Client, ClientError, HostPort};
 
 /// The key type of groups in FindCoordinator.
@@ -33,23 +34,6 @@ const GROUP: i8 = 0;
 const TRANSACTION: i8 = 1;
 /// The first version of FindCoordinator with several keys in a request.
 const SEVERAL_KEYS_SINCE: i16 = 4;
-/// The maximum number of remembered coordinators. When there are more, all are forgotten, which only costs
-/// requests.
-const REMEMBERED_MAX: usize = 10_000;
-
-/// The broker that coordinates a group or a transactional id.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Coordinator {
-    pub(crate) node: NodeId,
-    pub(crate) address: HostPort,
-}
-
-/// The known coordinators by group id.
-#[derive(Default)]
-pub(crate) struct Coordinators(BTreeMap<String, Coordinator>);
-
-/// The answer for each group.
-pub(crate) type FoundCoordinators = BTreeMap<String, Result<Coordinator, ClientError>>;
 
 impl Client {
     /// A connection to the coordinator of `group`. It is only for requests to coordinators that are answered
@@ -112,31 +96,8 @@ impl Client {
     /// Forgets the coordinator of `group` if `error` suggests that it has moved or failed.
     pub(crate) async fn coordinator_failed(&self, group: &str, error: &ClientError) {
         if has_moved(error) {
-            self.coordinators.with(|known| known.0.remove(group)).await;
+            self.coordinators.with(|known| known.forget(group)).await;
         }
-    }
-}
-
-impl Coordinators {
-    /// The known coordinators, and the groups without one.
-    fn look_up(&self, groups: &[String]) -> (FoundCoordinators, Vec<String>) {
-        let (mut found, mut unknown) = (BTreeMap::new(), Vec::new());
-        for group in groups {
-            match self.0.get(group) {
-                Some(coordinator) => drop(found.insert(group.clone(), Ok(coordinator.clone()))),
-                None => unknown.push(group.clone()),
-            }
-        }
-        (found, unknown)
-    }
-
-    fn learn(&mut self, asked: &FoundCoordinators) {
-        if self.0.len() + asked.len() > REMEMBERED_MAX {
-            self.0.clear();
-        }
-        let found =
-            asked.iter().filter_map(|(group, found)| Some((group.clone(), found.as_ref().ok()?.clone())));
-        self.0.extend(found.take(REMEMBERED_MAX));
     }
 }
 

@@ -34,7 +34,8 @@
 //! [`TransactionalProducer`] writes to several partitions atomically, and processes records exactly once.
 //!
 //! For TLS and SASL, collect Kafka's keys in [`SecuritySettings`], load them, and pass the result to
-//! [`Client::with_security`].
+//! [`Client::with_security`]. They need the cargo feature `security`, which is on by default. With
+//! `default-features = false`, the client speaks plaintext only and compiles no TLS, HTTP or cryptography.
 //!
 //! Errors say whether the same call may succeed later: see [`ClientError::is_retriable`] and
 //! [`ConsumerError::is_retriable`].
@@ -48,63 +49,50 @@
 //! delivered unless a broker acknowledged it, an idempotent producer must never write a record twice, and a
 //! consumer must never skip a record.
 
-mod acls;
 mod admin;
-mod backoff;
 mod client;
 mod config;
-mod configs;
-mod consume;
+mod connection;
 mod consumer;
 mod coordinator;
 mod error;
-mod group_calls;
-mod group_description;
-mod group_lag;
-mod group_offsets;
+mod fetch;
 mod groups;
 mod metadata;
-mod partition_offsets;
-mod partitioner;
-mod pool;
-mod preferred_replica;
 mod producer;
-mod reassign;
 #[cfg(feature = "registry")]
 pub mod registry;
-mod security;
-mod session_fetch;
-mod session_reader;
-mod staggered;
 #[doc(hidden)]
 pub mod state_topic;
 mod streams;
-mod together;
 mod transaction;
-mod users;
 
-pub use admin::{NewTopic, TopicCreated, TopicDeleted};
+pub use admin::configs::{ConfigChange, ConfigSetting, Configured};
+pub use admin::partition_offsets::PerPartition;
+pub use admin::reassign::{Move, Reassignment};
+pub use admin::topics::{NewTopic, TopicCreated, TopicDeleted};
+#[cfg(feature = "security")]
+pub use admin::users::ScramUser;
 pub use client::Client;
 pub use config::{Acks, ClientConfig, HostPort, InvalidHostPort, ProducerConfig};
-pub use configs::{ConfigChange, ConfigSetting, Configured};
-pub use consume::{FetchOptions, Fetched, OffsetAt, OffsetSpec, PartitionReader};
+pub use connection::security::{OwnNode, SERVICE_CLIENT_ID, Security};
+#[cfg(feature = "security")]
+pub use connection::security_settings::{InvalidSecurity, SecuritySettings};
 pub use consumer::{
     Assignor, Committer, Consumer, ConsumerConfig, ConsumerError, ConsumerEvent, ConsumerRecord,
     GroupMetadata, GroupProtocol, OffsetReset, RecordBatch, RecordStream,
 };
 pub use error::{ClientError, ProduceError};
-pub use group_calls::PerGroup;
-pub use group_description::{GroupDescription, GroupMember};
-pub use group_lag::{GroupLag, Lag, PartitionLag};
-pub use group_offsets::{CommittedOffset, CommittedOffsets};
+pub use fetch::partition_reader::{FetchOptions, Fetched, OffsetAt, OffsetSpec, PartitionReader};
+pub use fetch::session_reader::{FetchedPart, SessionReader};
+pub use groups::calls::PerGroup;
+pub use groups::description::{GroupDescription, GroupMember};
+pub use groups::lag::{GroupLag, Lag, PartitionLag};
+pub use groups::offsets::{CommittedOffset, CommittedOffsets};
 pub use groups::{GroupFilter, GroupListing, GroupState, GroupType, MemberRef, UnknownName};
 pub use metadata::{Cluster, PartitionInfo, TopicInfo};
-pub use partition_offsets::PerPartition;
-pub use partitioner::{murmur2, partition_of_key};
+pub use producer::partitioner::{murmur2, partition_of_key};
 pub use producer::{Delivered, Delivery, Payload, Producer, ProducerRecord};
-pub use reassign::{Move, Reassignment};
-pub use security::{InvalidSecurity, OwnNode, SERVICE_CLIENT_ID, Security, SecuritySettings};
-pub use session_reader::{FetchedPart, SessionReader};
 pub use streams::{
     FetchedBatches, InternalTopic, StreamsAssignment, StreamsGroupDescription, StreamsGroupMember,
     StreamsMember, StreamsMemberConfig, StreamsStatus, StreamsTopology, Subtopology, TaskId, Tasks,
@@ -113,9 +101,9 @@ pub use transaction::{
     HangingTransaction, ProducerState, Transaction, TransactionConfig, TransactionDescription,
     TransactionError, TransactionFilter, TransactionListing, TransactionState, TransactionalProducer,
 };
-pub use users::ScramUser;
 
 pub use milena_batch::{Compression, Header, Record};
 pub use milena_security::acl::{AclBinding, AclFilter, Operation, PatternType, Permission, ResourceType};
+#[cfg(feature = "security")]
 pub use milena_security::sasl::ScramMechanism;
 pub use milena_types::{Isolation, Offset, PartitionIndex, Timestamp, TopicName, TopicPartition};

@@ -17,30 +17,41 @@
 //! no spawn, channel, timer or thread switch. Small requests share one read, and ready replies share one
 //! vectored write. This crate does not know the meaning of requests.
 
+#![cfg_attr(not(feature = "security"), allow(dead_code, reason = "only the server uses some parts"))]
+
+#[cfg(feature = "security")]
 mod admission;
+#[cfg(feature = "security")]
 mod authentication;
 mod client;
+#[cfg(feature = "security")]
 mod connection;
 mod frame;
 mod latch;
 mod limits;
 mod log_limiter;
+#[cfg(feature = "security")]
 mod off_lane;
 mod open_connections;
 mod outbox;
 mod quotas;
 mod reply;
+#[cfg(feature = "security")]
 mod server;
 mod service;
 
+#[cfg(feature = "security")]
 pub use authentication::{ListenerSecurity, SaslListener};
+#[cfg(feature = "security")]
+pub use client::SecurityError;
 pub use client::{
-    ClientSecurity, FetchSession, Pending, RpcClient, RpcConfig, RpcError, SecurityError, SessionRequest,
-    Versions, forgotten_topics,
+    ClientSecurity, FetchSession, Pending, RpcClient, RpcConfig, RpcError, SessionRequest, Versions,
+    forgotten_topics,
 };
 pub use frame::{Cut, FrameCutter, FrameError};
 pub use limits::{Limits, MemoryPermit, RequestMemory};
 pub use quotas::{ConnectionLimits, ConnectionQuotas};
 pub use reply::{Call, FileRange, Reply, ReplyFuture, Response, ResponsePiece, Ticket};
+#[cfg(feature = "security")]
 pub use server::{Server, serve, serve_secured};
 pub use service::{ConnectionInfo, Mute, Request, Service};

@@ -3,6 +3,7 @@
 pub mod acl;
 mod principal;
 pub mod quota;
+#[cfg(feature = "sasl")]
 pub mod sasl;
 mod shared_map;
 

@@ -1,7 +1,6 @@
 //! Runs the membership of a consumer: sends its requests, shows changes to the application, and commits.
 //! Every request has a task of its own, so heartbeats never wait for a rebalance or the application.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,6 +8,7 @@ use milena_rpc::RpcClient;
 use milena_runtime::sync::mpsc;
 use milena_types::{Instant, TopicName};
 
+use super::answer::Answer;
 use super::commits::{self, What};
 use super::membership::{Action, Event, Membership, Protocol, Settings, Standing};
 use super::partition::Start;
@@ -22,25 +22,6 @@ const ANSWERS_MAX: usize = 16;
 const MISSING_TOPICS_INTERVAL: Duration = Duration::from_secs(1);
 /// The longest time without a look at the clock, for a consumer that has nothing to do.
 const IDLE_MAX: Duration = Duration::from_secs(3600);
-
-/// What the driver's tasks report.
-pub(super) enum Answer {
-    Event(Event),
-    /// The coordinator has answered JoinGroup on this connection, which is used for SyncGroup too.
-    Joined(Event, Option<RpcClient>),
-    /// All topics that the subscription matches; `None` after an error.
-    Listed(Option<BTreeSet<TopicName>>),
-    /// The metadata of the watched topics was refreshed.
-    Refreshed,
-    /// The records of revoked partitions are committed.
-    Released,
-    Committed,
-    /// No broker could be reached since the consumer was created.
-    Unreachable(ClientError),
-    /// The last commit before the consumer leaves.
-    LastCommit(Result<(), ConsumerError>),
-    Left,
-}
 
 /// How far the consumer has left its group.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -12,7 +12,7 @@ use milena_types::{Instant, LeaderEpoch, TopicId, TopicPartition};
 
 use super::partition::{Chunk, Ends, Partition, Position, Start};
 use super::{ConsumerEvent, ConsumerRecord, RecordBatch};
-use crate::consume::Epochs;
+use crate::fetch::partition_reader::Epochs;
 use crate::{ConsumerError, Fetched, OffsetSpec};
 
 /// An item for the application.

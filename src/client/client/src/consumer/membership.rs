@@ -26,7 +26,7 @@ use milena_wire::{EncodeError, Str};
 use super::assignor::{self, Member, Members, PartitionCounts};
 use super::config::Assignor;
 use super::protocol::{NO_GENERATION, PROTOCOL_TYPE, Subscription, decode_assignment, encode_assignment};
-use crate::backoff::backoff;
+use crate::connection::backoff::backoff;
 use crate::{ClientError, ConsumerError};
 
 const JOINING: &str = "joining the group";

@@ -2,6 +2,7 @@
 //! `reconciler` (KIP-848) about the group, and `inbox` about what the application gets next. `driver` runs the
 //! membership, `reader` fetches records ahead, and `commits` writes offsets, each in tasks of their own.
 
+mod answer;
 mod assignor;
 mod commits;
 mod config;

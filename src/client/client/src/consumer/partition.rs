@@ -7,7 +7,7 @@ use std::vec::IntoIter;
 use milena_batch::Record;
 use milena_types::{LeaderEpoch, Offset, TopicId};
 
-use crate::consume::Epochs;
+use crate::fetch::partition_reader::Epochs;
 use crate::{ConsumerError, Fetched, OffsetSpec};
 
 /// The memory of a record beside its key, value and headers.

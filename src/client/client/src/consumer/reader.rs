@@ -13,12 +13,12 @@ use milena_wire::messages::fetch_response::PartitionData;
 use super::inbox::Wanted;
 use super::partition::Start;
 use super::{Inner, positions};
-use crate::backoff::backoff;
-use crate::consume::read_with_epochs;
+use crate::connection::backoff::backoff;
+use crate::connection::pool::Purpose;
 use crate::error::forbidden_topic;
+use crate::fetch::partition_reader::read_with_epochs;
+use crate::fetch::session_fetch::{self, FetchLimits, FetchPosition, Key, Session};
 use crate::metadata::Leader;
-use crate::pool::Purpose;
-use crate::session_fetch::{self, FetchLimits, FetchPosition, Key, Session};
 use crate::{ClientError, ConsumerError};
 
 /// The capacity of the queue of ended jobs. The reader takes them at once.

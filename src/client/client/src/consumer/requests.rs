@@ -16,9 +16,9 @@ use milena_wire::messages::metadata_request::{MetadataRequest, MetadataRequestTo
 use milena_wire::messages::sync_group_request::SyncGroupRequest;
 
 use super::Inner;
-use super::driver::Answer;
+use super::answer::Answer;
 use super::membership::{Event, Standing};
-use crate::backoff::backoff;
+use crate::connection::backoff::backoff;
 use crate::error::forbidden_topic;
 use crate::groups::check;
 use crate::{Client, ClientError};

@@ -5,6 +5,7 @@ mod bulk;
 mod core;
 mod missing;
 mod partition;
+pub(crate) mod partitioner;
 mod sender;
 mod transactional;
 
@@ -20,7 +21,7 @@ use milena_runtime::sync::{Notify, oneshot};
 use milena_runtime::{Shared, Signal};
 use milena_types::{Offset, PartitionIndex, Timestamp, TopicName, TopicPartition};
 
-use crate::partitioner::{Sticky, partition_of_key};
+use self::partitioner::{Sticky, partition_of_key};
 use crate::{Client, ClientError, ProduceError, ProducerConfig};
 pub use batch::Payload;
 use core::{Completion, Core};

@@ -10,9 +10,9 @@ use milena_wire::TOPIC_IDS_SINCE;
 use milena_wire::messages::fetch_request::FetchRequest;
 use milena_wire::messages::fetch_response::PartitionData;
 
-use crate::consume::visit_batches;
-use crate::pool::Purpose;
-use crate::session_fetch::{self, FetchLimits, FetchPosition};
+use crate::connection::pool::Purpose;
+use crate::fetch::partition_reader::visit_batches;
+use crate::fetch::session_fetch::{self, FetchLimits, FetchPosition};
 use crate::{Client, ClientError, FetchOptions, PerPartition};
 
 /// The batches of one partition.

@@ -8,8 +8,8 @@ use milena_wire::messages::streams_group_describe_request::StreamsGroupDescribeR
 use milena_wire::messages::streams_group_describe_response::{self as described, DescribedGroup};
 
 use super::{InternalTopic, StreamsTopology, Subtopology, TaskId, Tasks};
-use crate::group_description::{address, not_found, sorted, what};
 use crate::groups::check;
+use crate::groups::description::{address, not_found, sorted, what};
 use crate::{Client, ClientError, GroupDescription, GroupMember, GroupState, GroupType, HostPort, PerGroup};
 
 /// A streams group.

@@ -5,6 +5,7 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use milena_runtime::BoxFuture;
 use milena_types::{NodeId, PartitionIndex, ProducerEpoch, ProducerId, Timestamp, TopicName, TopicPartition};
 use milena_wire::Str;
@@ -13,7 +14,7 @@ use milena_wire::messages::list_transactions_request::ListTransactionsRequest;
 
 use super::session::Link;
 use crate::groups::{check, named};
-use crate::{Client, ClientError, UnknownName, together};
+use crate::{Client, ClientError, UnknownName};
 
 named! {
     /// The state of a transactional id.
@@ -117,10 +118,10 @@ impl Client {
         let ask = |node: NodeId| -> BoxFuture<'_, Result<_, ClientError>> {
             Box::pin(async move { Ok((node, self.connection(node).await?.call(request).await?)) })
         };
-        let asked = reply.brokers.iter().map(|broker| ask(NodeId(broker.node_id))).collect();
+        let asked: Vec<_> = reply.brokers.iter().map(|broker| ask(NodeId(broker.node_id))).collect();
         // an id that moves in the meantime may be listed twice
         let mut listed = BTreeMap::new();
-        for answer in together::all(asked).await {
+        for answer in join_all(asked).await {
             let (coordinator, answer) = answer?;
             check(|| format!("listing the transactions of broker {coordinator}"), answer.error_code, None)?;
             for one in answer.transaction_states {

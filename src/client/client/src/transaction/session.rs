@@ -16,7 +16,8 @@ use milena_wire::{Request, Str};
 
 use super::error::needs_new_epoch;
 use super::offsets;
-use crate::coordinator::{Coordinator, has_moved};
+use crate::connection::known_coordinators::Coordinator;
+use crate::coordinator::has_moved;
 use crate::producer::{Identity, InTransaction};
 use crate::{
     Client, ClientError, CommittedOffsets, GroupMetadata, Producer, TransactionConfig, TransactionError,

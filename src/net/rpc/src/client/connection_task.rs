@@ -15,7 +15,7 @@ use milena_runtime::sync::{mpsc, oneshot};
 use milena_runtime::{BoxFuture, Connection, ReadHalf, Runtime, Shared, WriteHalf};
 use milena_types::Instant;
 
-use super::login::Renewal;
+use super::Renewal;
 use super::{RpcClient, RpcConfig, RpcError, State};
 use crate::outbox::Outbox;
 use crate::reply::Answer;
@@ -144,7 +144,9 @@ impl ConnectionTask<'_> {
     }
 
     fn due_renewal(&self) -> Option<Renewal> {
-        self.config.security.sasl.as_ref()?;
+        if !self.config.security.protocol().uses_sasl() {
+            return None;
+        }
         self.state.with_now(|state| state.renewal.take_if(|renewal| renewal.due <= self.runtime.clock.now()))
     }
 
@@ -197,7 +199,9 @@ impl ConnectionTask<'_> {
 
     /// A write may fail because the server has refused the client's certificate. Its alert can still be read.
     fn alert(&mut self, cx: &mut Context<'_>) -> Option<RpcError> {
-        self.config.security.tls.as_ref()?;
+        if !self.config.security.protocol().uses_tls() {
+            return None;
+        }
         self.poll_receive(cx).err().filter(RpcError::is_authentication)
     }
 

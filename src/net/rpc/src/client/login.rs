@@ -11,6 +11,7 @@ use milena_wire::messages::sasl_authenticate_request::SaslAuthenticateRequest;
 use milena_wire::messages::sasl_handshake_request::SaslHandshakeRequest;
 use milena_wire::{ApiKey, Str};
 
+use super::security::ClientSecurity;
 use super::{RpcClient, RpcError, Versions};
 use crate::off_lane;
 
@@ -46,8 +47,36 @@ impl Renewal {
     }
 }
 
+impl ClientSecurity {
+    /// Starts TLS on a connection to `host:port`, if these settings ask for it.
+    pub(super) async fn encrypt(
+        &self,
+        runtime: &Runtime,
+        connection: Connection,
+        host: &str,
+        port: u16,
+    ) -> Result<Connection, RpcError> {
+        match &self.tls {
+            Some(tls) => start_tls(runtime, tls, connection, host, port).await,
+            None => Ok(connection),
+        }
+    }
+
+    /// Logs in on `client`, if these settings ask for it. Returns `None` if there is no session to renew.
+    pub(super) async fn log_in(
+        &self,
+        runtime: &Runtime,
+        client: &RpcClient,
+    ) -> Result<Option<Renewal>, RpcError> {
+        match &self.sasl {
+            Some(sasl) => log_in(runtime, client, sasl).await,
+            None => Ok(None),
+        }
+    }
+}
+
 /// Starts TLS on a connection to `host:port`.
-pub(super) async fn start_tls(
+async fn start_tls(
     runtime: &Runtime,
     tls: &TlsConnector,
     connection: Connection,
@@ -67,7 +96,7 @@ pub(super) async fn start_tls(
 }
 
 /// Logs in on `client`, which must carry no other request meanwhile. Returns `None` if the session never expires.
-pub(super) async fn log_in(
+async fn log_in(
     runtime: &Runtime,
     client: &RpcClient,
     sasl: &SaslClient,

@@ -4,7 +4,11 @@
 mod connection_task;
 mod error;
 mod fetch_session;
+#[cfg(feature = "security")]
 mod login;
+#[cfg(not(feature = "security"))]
+mod plaintext;
+#[cfg(feature = "security")]
 mod security;
 mod versions;
 
@@ -19,7 +23,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use milena_runtime::sync::{mpsc, oneshot};
-use milena_runtime::{Lane, Runtime, Shared};
+use milena_runtime::{BoxFuture, Lane, Runtime, Shared};
 use milena_types::ErrorCode;
 use milena_wire::messages::api_versions_request::ApiVersionsRequest;
 use milena_wire::messages::api_versions_response::ApiVersionsResponse;
@@ -30,7 +34,13 @@ use milena_wire::{ApiKey, Piece, Request, Str, frame};
 use connection_task::{Expects, Outgoing};
 pub use error::RpcError;
 pub use fetch_session::{FetchSession, SessionRequest, forgotten_topics};
+#[cfg(feature = "security")]
 use login::Renewal;
+#[cfg(not(feature = "security"))]
+pub use plaintext::ClientSecurity;
+#[cfg(not(feature = "security"))]
+use plaintext::Renewal;
+#[cfg(feature = "security")]
 pub use security::{ClientSecurity, SecurityError};
 pub use versions::Versions;
 
@@ -109,12 +119,11 @@ impl RpcClient {
         port: u16,
         config: &RpcConfig,
     ) -> Result<RpcClient, RpcError> {
-        let connecting = async {
+        // Boxed, so that the future of every call that may connect does not contain a whole login.
+        let connecting: BoxFuture<'_, Result<RpcClient, RpcError>> = Box::pin(async {
             let connected = runtime.network.connect(host, port).await;
-            let mut connection = connected.map_err(|error| RpcError::connect(host, port, &error))?;
-            if let Some(tls) = &config.security.tls {
-                connection = login::start_tls(runtime, tls, connection, host, port).await?;
-            }
+            let connection = connected.map_err(|error| RpcError::connect(host, port, &error))?;
+            let connection = config.security.encrypt(runtime, connection, host, port).await?;
             let (queue, requests) = mpsc::channel(config.max_in_flight.max(1));
             let state = State {
                 next_correlation: 0,
@@ -131,13 +140,10 @@ impl RpcClient {
             let mut client =
                 RpcClient { queue, state, versions, client_id: config.client_id.as_str().into() };
             client.versions = Arc::new(client.negotiate().await?);
-            let renewal = match &config.security.sasl {
-                Some(sasl) => login::log_in(runtime, &client, sasl).await?,
-                None => None,
-            };
+            let renewal = config.security.log_in(runtime, &client).await?;
             client.state.with_now(|state| (state.is_established, state.renewal) = (true, renewal));
             Ok(client)
-        };
+        });
         // on a timeout only waits are dropped; the connection's task ends when `client` is dropped
         match runtime.timeout(config.connect_timeout, connecting).await {
             Ok(connected) => connected,

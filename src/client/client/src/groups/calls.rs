@@ -4,14 +4,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use futures_util::future::join_all;
 use milena_rpc::RpcClient;
 use milena_runtime::BoxFuture;
 use milena_types::{ErrorCode, NodeId};
 use milena_wire::Str;
 
 use crate::client::Retry;
-use crate::coordinator::Coordinator;
-use crate::{Client, ClientError, HostPort, together};
+use crate::connection::known_coordinators::Coordinator;
+use crate::{Client, ClientError, HostPort};
 
 /// The maximum number of groups in a request. A group may have thousands of committed offsets, so this keeps
 /// replies at a few megabytes, and the coordinator answers other clients in between.
@@ -123,7 +124,7 @@ impl Client {
                 batches.push(Box::pin(self.ask_batch(coordinator, groups, ask)));
             }
         }
-        together::all(batches).await.into_iter().flatten().collect()
+        join_all(batches).await.into_iter().flatten().collect()
     }
 
     async fn ask_batch<T: Send>(

@@ -10,8 +10,8 @@ use milena_wire::messages::describe_groups_request::DescribeGroupsRequest;
 use milena_wire::messages::describe_groups_response as classic;
 use milena_wire::{Message, Str, decode_prefix};
 
-use crate::group_calls::PerGroup;
-use crate::groups::{GroupState, GroupType, check};
+use super::calls::PerGroup;
+use super::{GroupState, GroupType, check};
 use crate::{Client, ClientError};
 
 /// The protocol type of groups of consumers.

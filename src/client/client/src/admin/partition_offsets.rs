@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use milena_runtime::BoxFuture;
 use milena_types::{
     ErrorCode, Isolation, LeaderEpoch, NodeId, Offset, PartitionIndex, Timestamp, TopicName, TopicPartition,
@@ -13,7 +14,7 @@ use milena_wire::messages::list_offsets_request::{
 };
 
 use crate::metadata::Leader;
-use crate::{Client, ClientError, OffsetAt, OffsetSpec, together};
+use crate::{Client, ClientError, OffsetAt, OffsetSpec};
 
 /// The maximum number of partitions in a request, so that a broker answers other clients in between.
 const PARTITIONS_PER_REQUEST: usize = 2_000;
@@ -97,7 +98,7 @@ impl Client {
                 asked.push(Box::pin(self.ask_leader(*node, partitions, spec, isolation)));
             }
         }
-        answers.extend(together::all(asked).await.into_iter().flatten());
+        answers.extend(join_all(asked).await.into_iter().flatten());
         Ok(answers)
     }
 

@@ -1,9 +1,15 @@
 //! Lists and deletes groups, and removes members from them.
 
+pub(crate) mod calls;
+pub(crate) mod description;
+pub(crate) mod lag;
+pub(crate) mod offsets;
+
 use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
+use futures_util::future::join_all;
 use milena_rpc::RpcClient;
 use milena_runtime::BoxFuture;
 use milena_types::{ErrorCode, NodeId};
@@ -13,8 +19,8 @@ use milena_wire::messages::leave_group_request::{LeaveGroupRequest, MemberIdenti
 use milena_wire::messages::list_groups_request::ListGroupsRequest;
 use milena_wire::messages::list_groups_response::{ListGroupsResponse, ListedGroup};
 
-use crate::group_calls::PerGroup;
-use crate::{Client, ClientError, together};
+use self::calls::PerGroup;
+use crate::{Client, ClientError};
 
 /// The first version of LeaveGroup with a reason (KIP-800).
 const REASON_SINCE: i16 = 5;
@@ -171,10 +177,10 @@ impl Client {
         let ask = |node: NodeId| -> BoxFuture<'_, Result<(NodeId, ListGroupsResponse), ClientError>> {
             Box::pin(async move { Ok((node, self.connection(node).await?.call(request).await?)) })
         };
-        let asked = reply.brokers.iter().map(|broker| ask(NodeId(broker.node_id))).collect();
+        let asked: Vec<_> = reply.brokers.iter().map(|broker| ask(NodeId(broker.node_id))).collect();
         // a group that moves in the meantime may be listed twice
         let mut groups = BTreeMap::new();
-        for answer in together::all(asked).await {
+        for answer in join_all(asked).await {
             let (node, answer) = answer?;
             if answer.error_code != 0 {
                 return Err(ClientError::api(

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use milena_types::{Isolation, Offset, TopicPartition};
 
-use crate::group_calls::PerGroup;
-use crate::group_offsets::CommittedOffsets;
-use crate::partition_offsets::PerPartition;
+use super::calls::PerGroup;
+use super::offsets::CommittedOffsets;
+use crate::admin::partition_offsets::PerPartition;
 use crate::{Client, ClientError, CommittedOffset, GroupDescription, OffsetAt, OffsetSpec};
 
 /// A group and its lag.

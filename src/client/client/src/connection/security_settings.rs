@@ -1,17 +1,13 @@
-//! How a client secures its connections: Kafka's `security.protocol`, `ssl.*` and `sasl.*`.
+//! Kafka's keys `security.protocol`, `ssl.*` and `sasl.*`, and how a [`Security`] is loaded from them.
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::Arc;
 
 use milena_config::{ClientSecuritySettings, broker_key};
-use milena_rpc::{ClientSecurity, RpcClient, RpcConfig, RpcError};
+use milena_rpc::ClientSecurity;
 use milena_runtime::Runtime;
 
-use crate::HostPort;
-
-/// The start of the client id with which a service of `milena serve` names itself to other brokers than its own.
-pub const SERVICE_CLIENT_ID: &str = "milena-service:";
+use super::security::Security;
 
 /// Security settings that cannot be used. The sentence contains no secret.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
@@ -109,65 +105,6 @@ impl<K: AsRef<str>, V: AsRef<str>> FromIterator<(K, V)> for SecuritySettings {
 impl fmt::Debug for SecuritySettings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_set().entries(self.0.keys()).finish()
-    }
-}
-
-/// The TLS and the login of a client's connections. The default is plaintext. Clones are cheap.
-#[derive(Clone, Default, Debug)]
-pub struct Security {
-    brokers: ClientSecurity,
-    node: Option<Arc<OwnNode>>,
-}
-
-/// How a service that `milena serve` has started reaches the broker of that node.
-#[derive(Clone, Debug)]
-pub struct OwnNode {
-    /// The name of the service.
-    pub service: String,
-    /// The broker's address in the metadata.
-    pub advertised: HostPort,
-    /// The loopback listener to connect to instead.
-    pub address: HostPort,
-    /// The login of the service at that listener.
-    pub login: ClientSecurity,
-}
-
-impl From<ClientSecurity> for Security {
-    fn from(brokers: ClientSecurity) -> Security {
-        Security { brokers, node: None }
-    }
-}
-
-impl Security {
-    /// Uses `node` for one broker, and these settings for all others.
-    pub fn with_own_node(self, node: OwnNode) -> Security {
-        Security { node: Some(Arc::new(node)), ..self }
-    }
-
-    /// The settings for connections to brokers.
-    pub fn of_brokers(&self) -> &ClientSecurity {
-        &self.brokers
-    }
-
-    pub(crate) async fn connect(
-        &self,
-        runtime: &Runtime,
-        address: &HostPort,
-        mut config: RpcConfig,
-    ) -> Result<RpcClient, RpcError> {
-        config.security = self.brokers.clone();
-        match self.node.as_deref() {
-            Some(node) if node.advertised == *address => {
-                config.security = node.login.clone();
-                return RpcClient::connect_with(runtime, &node.address.host, node.address.port, &config)
-                    .await;
-            }
-            Some(node) => {
-                config.client_id = format!("{SERVICE_CLIENT_ID}{}:{}", node.service, config.client_id)
-            }
-            None => {}
-        }
-        RpcClient::connect_with(runtime, &address.host, address.port, &config).await
     }
 }
 

@@ -7,9 +7,9 @@ use std::ops::Bound::{Excluded, Unbounded};
 use milena_types::{ErrorCode, NodeId, Offset, PartitionIndex, TopicId, TopicName, TopicPartition};
 use milena_wire::messages::fetch_response::FetchResponse;
 
-use crate::consume::read;
+use super::partition_reader::read;
+use super::session_fetch::{self, FetchPosition, Key, Session};
 use crate::error::forbidden_topic;
-use crate::session_fetch::{self, FetchPosition, Key, Session};
 use crate::{Client, ClientError, FetchOptions, Fetched};
 
 /// Reads many partitions and keeps the position of each.

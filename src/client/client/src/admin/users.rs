@@ -9,7 +9,7 @@ use milena_wire::messages::alter_user_scram_credentials_request::{
 };
 use milena_wire::messages::describe_user_scram_credentials_request::DescribeUserScramCredentialsRequest;
 
-use crate::acls::check;
+use super::acls::check;
 use crate::{Client, ClientError};
 
 /// For each mechanism that a user has a password for, the number of iterations.

@@ -9,7 +9,7 @@ use milena_runtime::sync::Mutex;
 use milena_runtime::{Runtime, Shared};
 use milena_types::Instant;
 
-use crate::backoff::backoff;
+use super::backoff::backoff;
 use crate::{ClientConfig, HostPort, Security};
 
 /// What a connection is used for. Brokers answer the requests of a connection in order, so a request that

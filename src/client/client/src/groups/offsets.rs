@@ -13,8 +13,8 @@ use milena_wire::messages::offset_delete_request::{
 use milena_wire::messages::offset_fetch_request::{OffsetFetchRequest, OffsetFetchRequestGroup};
 use milena_wire::messages::offset_fetch_response::{OffsetFetchResponse, OffsetFetchResponseGroup};
 
-use crate::group_calls::{GroupBatch, PerGroup};
-use crate::groups::check;
+use super::calls::{GroupBatch, PerGroup};
+use super::check;
 use crate::{Client, ClientError};
 
 /// The last version of OffsetFetch and OffsetCommit that identifies topics by name. Newer versions fail for
