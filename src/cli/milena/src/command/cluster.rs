@@ -22,8 +22,8 @@ use milena_wire::messages::unregister_controller_request::UnregisterControllerRe
 use serde_json::{Value, json};
 
 use super::moves::{self, Pace};
-use super::{Bootstrap, Problem, settings};
-use crate::output;
+use super::{Bootstrap, settings};
+use crate::{Problem, output};
 
 /// The controllers' listener name if no voter has one.
 const LISTENER: &str = "CONTROLLER";

@@ -17,10 +17,10 @@ use milena_types::{ErrorCode, Offset, PartitionIndex, Timestamp, TopicName};
 use serde_json::{Value, json};
 
 use self::decode::{Decoded, Decoder};
-use super::http_login::HttpLogin;
-use super::separator::Separator;
-use super::{Bootstrap, Problem, schema};
-use crate::output;
+use crate::input::http_login::{HttpLogin};
+use crate::input::separator::{Separator};
+use super::{Bootstrap, schema};
+use crate::{Problem, output};
 
 /// The maximum number of fetched chunks that wait to be printed.
 const CHUNKS_MAX: usize = 8;

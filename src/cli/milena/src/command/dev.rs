@@ -10,9 +10,8 @@ use milena_runtime::sync::{mpsc, oneshot};
 use milena_runtime::{Lane, Runtime, select};
 use milena_types::{NodeId, Uuid};
 
-use super::Problem;
-use super::companions::Companions;
-use crate::output;
+use crate::{Problem, output};
+use crate::services::supervisor::{Companions};
 
 /// The distance between a node's client port and its controller port.
 const CONTROLLERS_FROM: u16 = 1_000;

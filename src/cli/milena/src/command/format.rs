@@ -8,9 +8,8 @@ use milena_runtime::Runtime;
 use milena_security::sasl::{AddScram, Credentials, ScramCredential, ScramMechanism};
 use milena_types::Uuid;
 
-use super::Problem;
-use super::configuration::{Configuration, Configured};
-use crate::output;
+use crate::{Problem, output};
+use crate::input::configuration::{Configuration, Configured};
 
 /// Formats a node's directories for a cluster. A single node does not need this, because `milena serve` does
 /// it.

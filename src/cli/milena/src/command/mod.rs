@@ -39,7 +39,7 @@ use clap::{Args, Parser, Subcommand};
 use milena_client::{Client, ClientConfig, HostPort};
 use milena_runtime::Runtime;
 
-use self::client_file::{CommandConfig, or_local};
+use crate::input::client_file::{CommandConfig, or_local};
 
 /// Kafka, durable by default, in one binary.
 #[derive(Parser)]

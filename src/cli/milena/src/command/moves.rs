@@ -11,8 +11,7 @@ use milena_runtime::{Runtime, select};
 use milena_types::{NodeId, PartitionIndex, TopicName, TopicPartition};
 use serde_json::json;
 
-use super::Problem;
-use crate::output;
+use crate::{Problem, output};
 
 /// The interval for checking whether moves are complete.
 const LOOK: Duration = Duration::from_millis(500);

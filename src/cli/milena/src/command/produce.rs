@@ -10,9 +10,9 @@ use milena_client::{Acks, Compression, Delivery, Producer, ProducerConfig, Produ
 use milena_runtime::Runtime;
 use milena_types::{PartitionIndex, TopicName};
 
-use super::separator::Separator;
-use super::{Bootstrap, Problem};
-use crate::output;
+use crate::input::separator::{Separator};
+use super::{Bootstrap};
+use crate::{Problem, output};
 
 /// The maximum number of unacknowledged records. Above it, reading waits for the oldest one.
 const UNACKNOWLEDGED_MAX: usize = 10_000;

@@ -8,10 +8,9 @@ use milena_host::Host;
 use milena_node::{DirectoryError, Node, StartError};
 use milena_runtime::select;
 
-use super::Problem;
-use super::companions::Companions;
-use super::configuration::{Configuration, Configured};
-use crate::output;
+use crate::{Problem, output};
+use crate::services::supervisor::{Companions};
+use crate::input::configuration::{Configuration, Configured};
 
 /// Runs a node: broker, controller, or both. Without options: both, data in ./data, clients on
 /// 127.0.0.1:9092.

@@ -3,8 +3,7 @@
 use milena_client::{Client, ConfigChange, ConfigSetting, Configured};
 use serde_json::{Value, json};
 
-use super::Problem;
-use crate::output;
+use crate::{Problem, output};
 
 /// Applies the settings `set` (KEY=VALUE) and removes those in `unset`. Either all changes are made or none.
 pub async fn alter(

@@ -4,8 +4,8 @@ use clap::{Args, Subcommand};
 use milena_runtime::Runtime;
 use milena_streams::Reset;
 
-use super::{Bootstrap, Problem};
-use crate::output;
+use super::{Bootstrap};
+use crate::{Problem, output};
 
 /// Reset a stream processing application.
 #[derive(Args)]

@@ -7,8 +7,8 @@ use milena_types::{NodeId, TopicName};
 use serde_json::{Value, json};
 
 use super::moves::{self, Pace};
-use super::{Bootstrap, Problem, settings};
-use crate::output;
+use super::{Bootstrap, settings};
+use crate::{Problem, output};
 
 /// Create, delete, list, describe and change topics.
 #[derive(Args)]

@@ -12,9 +12,9 @@ use milena_types::{ErrorCode, Offset, TopicPartition};
 use serde_json::{Value, json};
 
 use super::group::scope::{self, Scope};
-use super::time::{parse_duration, show_time};
-use super::{Bootstrap, Problem};
-use crate::output;
+use crate::input::time::{parse_duration, show_time};
+use super::{Bootstrap};
+use crate::{Problem, output};
 
 /// List, describe and abort transactions; find hanging ones.
 #[derive(Args)]

@@ -5,8 +5,9 @@ use milena_client::{Client, ScramMechanism, ScramUser};
 use milena_runtime::Runtime;
 use serde_json::{Value, json};
 
-use super::{Bootstrap, Problem, password};
-use crate::output;
+use super::{Bootstrap};
+use crate::{Problem, output};
+use crate::input::{password};
 
 /// Manage SCRAM users.
 #[derive(Args)]

@@ -7,9 +7,9 @@ use milena_client::{AclBinding, Client, Permission};
 use milena_runtime::Runtime;
 use serde_json::json;
 
-use self::selection::Selection;
-use super::{Bootstrap, Problem};
-use crate::output;
+use self::selection::{Selection};
+use super::{Bootstrap};
+use crate::{Problem, output};
 
 /// Manage ACLs.
 #[derive(Args)]

@@ -6,8 +6,8 @@ use milena_client::Record;
 use milena_client::registry::{RecordPart, Registry, RegistryError, SchemaId};
 use milena_types::PartitionIndex;
 
-use crate::command::{Problem, schema};
-use crate::output;
+use crate::{Problem, output};
+use crate::command::{schema};
 
 /// How many unusable ids are remembered. Binary data can look like any id.
 const UNUSABLE_MAX: usize = 100_000;

@@ -12,8 +12,7 @@ use milena_runtime::{Runtime, select};
 use milena_types::{Offset, PartitionIndex, Timestamp, TopicName, TopicPartition};
 
 use super::{Consume, From, Printer, partitions};
-use crate::command::Problem;
-use crate::output;
+use crate::{Problem, output};
 
 /// The interval for checking whether the end of the topic is reached.
 const LOOK: Duration = Duration::from_millis(100);

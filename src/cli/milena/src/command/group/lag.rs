@@ -10,8 +10,8 @@ use milena_types::{Offset, TopicPartition};
 use serde_json::{Value, json};
 
 use super::{NONE, found, named_or_all, or_none, report};
-use crate::command::{Bootstrap, Problem};
-use crate::output;
+use crate::command::{Bootstrap};
+use crate::{Problem, output};
 
 /// The arguments of `milena group lag`.
 #[derive(Args)]

@@ -18,8 +18,8 @@ use milena_runtime::Runtime;
 use milena_types::ErrorCode;
 use serde_json::{Value, json};
 
-use super::{Bootstrap, Problem};
-use crate::output;
+use super::{Bootstrap};
+use crate::{Problem, output};
 use scope::Scope;
 
 /// A cell without a value.

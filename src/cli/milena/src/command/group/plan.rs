@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use milena_types::{Offset, Timestamp};
 
-use crate::command::time::{parse_time, show_time};
+use crate::input::time::{parse_time, show_time};
 
 /// Where a group continues.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

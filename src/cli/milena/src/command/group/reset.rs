@@ -17,9 +17,9 @@ use super::offsets_file::{self, FileOffset};
 use super::plan::{Known, NewOffset, Target, new_offset};
 use super::scope::{self, Scope};
 use super::{NONE, explain, is_missing, report, unsupported};
-use crate::command::time::parse_duration;
-use crate::command::{Bootstrap, Problem};
-use crate::output;
+use crate::input::time::{parse_duration};
+use crate::command::{Bootstrap};
+use crate::{Problem, output};
 
 /// The maximum size of a file with offsets: a million partitions.
 const FILE_BYTES_MAX: u64 = 64 * 1024 * 1024;

@@ -13,11 +13,10 @@ use milena_client::registry::{
 use milena_runtime::Runtime;
 use serde_json::json;
 
-use self::file::FileOptions;
-use super::Problem;
-use super::client_file::{ClientFile, CommandConfig};
-use super::http_login::{HttpLogin, HttpSettings};
-use crate::output;
+use self::file::{FileOptions};
+use crate::{Problem, output};
+use crate::input::client_file::{ClientFile, CommandConfig};
+use crate::input::http_login::{HttpLogin, HttpSettings};
 
 type Outcome<T = ()> = Result<T, Box<dyn Error + Send + Sync>>;
 

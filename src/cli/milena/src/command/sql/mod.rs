@@ -16,10 +16,11 @@ use milena_runtime::{Runtime, select};
 use milena_sql::{Event, SCRIPT_DEPTH_MAX, Session, Settings, Shell, statements};
 use print::{Format, Printer};
 
-use super::client_file::{CommandConfig, or_local};
-use super::http_login::HttpLogin;
-use super::{Problem, schema, sources};
-use crate::output;
+use crate::input::client_file::{CommandConfig, or_local};
+use crate::input::http_login::{HttpLogin};
+use crate::{Problem, output};
+use super::{schema};
+use crate::input::{sources};
 
 const DEFAULT_SERVER: &str = "http://127.0.0.1:8088";
 const SCRIPT_BYTES_MAX: u64 = 4 << 20;

@@ -5,9 +5,8 @@ use std::path::{Path, PathBuf};
 use milena_runtime::Runtime;
 use milena_sql::{Sandbox, Session, statements};
 
-use super::read;
-use crate::command::Problem;
-use crate::output;
+use super::{read};
+use crate::{Problem, output};
 
 struct Test<'a> {
     name: &'a str,

@@ -14,12 +14,12 @@ use milena_runtime::{Runtime, select};
 use milena_sql::{QueriesFile, Server};
 use milena_tls::TlsConnector;
 
-use super::client_file::{brokers, or_local};
-use super::http_login::service_keys;
-use super::sources::{self, LocalSources};
-use super::sql_state::StateDirectory;
-use super::{Problem, companions};
-use crate::output;
+use crate::input::client_file::{brokers, or_local};
+use crate::input::http_login::{service_keys};
+use crate::input::sources::{self, LocalSources};
+use super::sql_state::{StateDirectory};
+use crate::{Problem, output};
+use super::{supervisor};
 
 /// The options of a server.
 #[derive(Args)]

@@ -7,9 +7,8 @@ use milena_config::{
     resolve_providers,
 };
 
-use super::Problem;
+use crate::{Problem, output};
 use super::sources::{self, LocalSources};
-use crate::output;
 
 /// The sources of a node's configuration.
 #[derive(Args)]

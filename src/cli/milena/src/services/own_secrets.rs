@@ -20,8 +20,8 @@ use milena_metadata::ConfigResource;
 use milena_node::Node;
 use milena_types::NodeId;
 
-use super::Problem;
-use super::sources::{self, LocalSources};
+use crate::{Problem};
+use crate::input::sources::{self, LocalSources};
 
 /// The variables of Kafka's container images and of Milena's commands.
 const VARIABLE_PREFIXES: [&str; 2] = ["KAFKA_", "MILENA_"];

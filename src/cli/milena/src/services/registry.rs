@@ -13,10 +13,10 @@ use milena_http::Server;
 use milena_registry::Registry;
 use milena_runtime::{Runtime, select};
 
-use super::client_file::{brokers, or_local};
-use super::sources::{self, LocalSources};
-use super::{Problem, companions};
-use crate::output;
+use crate::input::client_file::{brokers, or_local};
+use crate::input::sources::{self, LocalSources};
+use crate::{Problem, output};
+use super::{supervisor};
 
 /// The deepest valid JSON Schema needs more than the usual 2 MiB in an unoptimised build.
 pub const STACK_BYTES: usize = 16 << 20;

@@ -9,9 +9,9 @@ use milena_connect::{Worker, WorkerConfig};
 use milena_host::Host;
 use milena_runtime::{Runtime, select};
 
-use super::sources::{self, LocalSources};
-use super::{Problem, companions, own_secrets};
-use crate::output;
+use crate::input::sources::{self, LocalSources};
+use crate::{Problem, output};
+use super::{supervisor, own_secrets};
 
 /// The options of a worker.
 #[derive(Args)]

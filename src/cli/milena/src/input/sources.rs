@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use milena_config::{ConfigSources, ForbiddenPath, PathRules};
 
-use super::own_secrets;
+use crate::services::{own_secrets};
 
 /// The files and environment variables for config providers.
 pub struct LocalSources;

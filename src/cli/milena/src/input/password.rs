@@ -6,7 +6,8 @@
 use std::io::{self, IsTerminal, Read, Write};
 use std::process::Command;
 
-use super::{Problem, text};
+use crate::{Problem};
+use super::{text};
 
 const BYTES_MAX: u64 = 4096;
 

@@ -23,7 +23,8 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
 use super::node_login::{self, NodeLogin};
-use super::{Problem, own_secrets};
+use crate::{Problem};
+use super::{own_secrets};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const BACKOFF_MIN: Duration = Duration::from_millis(200);
