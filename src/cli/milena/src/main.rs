@@ -1,16 +1,30 @@
 //! The binary: parses the command line, creates the host, and runs one command. It contains none of Kafka's
 //! rules. The node itself is in `milena-node`, which the simulator uses too.
 
+#![cfg_attr(
+    not(all(feature = "connect", feature = "sql")),
+    allow(dead_code, reason = "some shared parts serve only the companions")
+)]
+
 mod command;
+mod input;
 mod logging;
 mod output;
+mod services;
 
 use std::process::ExitCode;
 
 use clap::Parser;
 use milena_host::{Host, HostOptions};
 
-use command::{Cli, Command, Problem};
+use command::{Cli, Command};
+
+/// An error message for the user.
+type Problem = String;
+
+/// The stack of a thread that reads schemas. The deepest valid JSON Schema needs more than the usual 2 MiB in an
+/// unoptimised build.
+const SCHEMA_STACK_BYTES: usize = 16 << 20;
 
 fn main() -> ExitCode {
     let cli = Cli::parse();
@@ -25,22 +39,35 @@ fn main() -> ExitCode {
 }
 
 fn run(cli: Cli) -> Result<(), Problem> {
-    let host = match cli.command {
-        Command::Registry(_) | Command::Connect(_) | Command::Sql(_) | Command::SqlServer(_) => {
-            Host::with_stack(HostOptions::default(), command::registry::STACK_BYTES)
-        }
-        _ => Host::new(HostOptions::default()),
+    let reads_schemas = match cli.command {
+        #[cfg(feature = "registry")]
+        Command::Registry(_) => true,
+        #[cfg(feature = "connect")]
+        Command::Connect(_) => true,
+        #[cfg(feature = "sql")]
+        Command::Sql(_) | Command::SqlServer(_) => true,
+        _ => false,
+    };
+    let host = if reads_schemas {
+        Host::with_stack(HostOptions::default(), SCHEMA_STACK_BYTES)
+    } else {
+        Host::new(HostOptions::default())
     };
     let host = host.map_err(|error| format!("cannot start: {error}"))?;
     let runtime = host.runtime();
     host.block_on(async {
         match cli.command {
             Command::Serve(serve) => command::serve::run(&host, serve).await,
-            Command::Registry(asked) => command::registry::run(&host, asked).await,
-            Command::Connect(asked) => command::connect::run(&host, asked).await,
+            #[cfg(feature = "registry")]
+            Command::Registry(asked) => services::registry::run(&host, asked).await,
+            #[cfg(feature = "connect")]
+            Command::Connect(asked) => services::connect::run(&host, asked).await,
+            #[cfg(feature = "connect")]
             Command::Connector(connector) => command::connector::run(&runtime, connector).await,
+            #[cfg(feature = "sql")]
             Command::Sql(asked) => command::sql::run(&host, asked).await,
-            Command::SqlServer(asked) => command::sql_server::run(&host, asked).await,
+            #[cfg(feature = "sql")]
+            Command::SqlServer(asked) => services::sql_server::run(&host, asked).await,
             Command::Dev(dev) => command::dev::run(&host, dev).await,
             Command::Format(asked) => command::format::run(&runtime, asked).await,
             Command::RandomUuid => {
@@ -53,10 +80,18 @@ fn run(cli: Cli) -> Result<(), Problem> {
             Command::Txn(txn) => command::txn::run(&runtime, txn).await,
             Command::User(user) => command::user::run(&runtime, user).await,
             Command::Acl(acl) => command::acl::run(&runtime, acl).await,
+            #[cfg(feature = "streams")]
             Command::Streams(streams) => command::streams::run(&runtime, streams).await,
             Command::Produce(produce) => command::produce::run(&runtime, produce).await,
             Command::Consume(consume) => command::consume::run(&host, consume).await,
+            #[cfg(feature = "registry")]
             Command::Schema(schema) => command::schema::run(&runtime, schema).await,
         }
     })
+}
+
+/// Why this build cannot do what needs the cargo feature `name`.
+#[cfg(not(all(feature = "connect", feature = "sql")))]
+fn missing_feature(name: &str) -> Problem {
+    format!("this binary was built without the feature `{name}`")
 }

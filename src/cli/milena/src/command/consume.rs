@@ -1,12 +1,12 @@
 //! `milena consume`: prints the records of a topic, in the order of each partition.
 
+#[cfg(feature = "registry")]
 mod decode;
 mod group;
 
 use std::time::Duration;
 
 use clap::Args;
-use milena_client::registry::{RecordPart, Registry, SchemaId};
 use milena_client::{
     Client, ClientError, FetchOptions, Fetched, Isolation, OffsetSpec, PartitionReader, Record,
 };
@@ -16,10 +16,11 @@ use milena_runtime::{Lane, Runtime};
 use milena_types::{ErrorCode, Offset, PartitionIndex, Timestamp, TopicName};
 use serde_json::{Value, json};
 
-use self::decode::{Decoded, Decoder};
-use crate::input::http_login::{HttpLogin};
-use crate::input::separator::{Separator};
-use super::{Bootstrap, schema};
+#[cfg(feature = "registry")]
+use self::decode::Decoder;
+use super::Bootstrap;
+use crate::input::http_login::HttpLogin;
+use crate::input::separator::Separator;
 use crate::{Problem, output};
 
 /// The maximum number of fetched chunks that wait to be printed.
@@ -78,6 +79,10 @@ pub struct Consume {
 }
 
 impl Consume {
+    fn decodes(&self) -> bool {
+        self.decode || self.registry.is_some()
+    }
+
     fn isolation(&self) -> Isolation {
         if self.read_committed { Isolation::ReadCommitted } else { Isolation::ReadUncommitted }
     }
@@ -260,29 +265,48 @@ async fn read(mut source: Source, end: Option<Offset>, isolation: Isolation, sen
 /// Prints records as the options say.
 struct Printer<'a> {
     consume: &'a Consume,
+    #[cfg(feature = "registry")]
     decoder: Option<Decoder>,
 }
 
+/// A key or value that has a schema.
+struct Decoded {
+    json: String,
+    /// `id` or `guid`: how the record names the schema.
+    id_kind: &'static str,
+    /// That name, as JSON.
+    id: Value,
+}
+
 impl<'a> Printer<'a> {
+    #[cfg(feature = "registry")]
     fn new(runtime: &Runtime, consume: &'a Consume) -> Result<Printer<'a>, Problem> {
-        if consume.registry.is_none() && !consume.decode {
-            return Ok(Printer { consume, decoder: None });
+        let decoder = if consume.decodes() { Some(Decoder::new(runtime, consume)?) } else { None };
+        Ok(Printer { consume, decoder })
+    }
+
+    #[cfg(not(feature = "registry"))]
+    fn new(_runtime: &Runtime, consume: &'a Consume) -> Result<Printer<'a>, Problem> {
+        if consume.decodes() {
+            return Err(format!("--decode: {}", crate::missing_feature("registry")));
         }
-        let file = consume.bootstrap.file.read()?;
-        let url = schema::url(consume.registry.as_deref(), &file, &consume.login.settings(&file)?)?;
-        Ok(Printer { consume, decoder: Some(Decoder::new(Registry::new(runtime, url))) })
+        Ok(Printer { consume })
     }
 
     /// Prints one record. Returns false if standard output is closed.
     async fn print(&mut self, partition: PartitionIndex, record: &Record) -> Result<bool, Problem> {
         let Consume { json, key_separator, .. } = self.consume;
-        let (mut key, mut value) = (None, None);
-        if let Some(decoder) = &mut self.decoder {
-            if *json || key_separator.is_some() {
-                key = decoder.decode(partition, record, RecordPart::Key).await?;
+
+        #[cfg(feature = "registry")]
+        let [key, value] = match &mut self.decoder {
+            Some(decoder) => {
+                decoder.key_and_value(partition, record, *json || key_separator.is_some()).await?
             }
-            value = decoder.decode(partition, record, RecordPart::Value).await?;
-        }
+            None => [None, None],
+        };
+        #[cfg(not(feature = "registry"))]
+        let [key, value]: [Option<Decoded>; 2] = [None, None];
+
         if *json {
             return Ok(output::line(with_decoded(describe(partition, record), key, value)));
         }
@@ -300,12 +324,9 @@ impl<'a> Printer<'a> {
 fn with_decoded(mut record: Value, key: Option<Decoded>, value: Option<Decoded>) -> String {
     let mut more = String::new();
     for (name, decoded) in [("key", key), ("value", value)] {
-        if let (Some(Decoded { id, json }), Value::Object(fields)) = (decoded, &mut record) {
+        if let (Some(Decoded { json, id_kind, id }), Value::Object(fields)) = (decoded, &mut record) {
             fields.remove(name);
-            more += &match id {
-                SchemaId::Id(_) => format!(r#","{name}":{json},"{name}_schema_id":{id}"#),
-                SchemaId::Guid(_) => format!(r#","{name}":{json},"{name}_schema_guid":"{id}""#),
-            };
+            more += &format!(r#","{name}":{json},"{name}_schema_{id_kind}":{id}"#);
         }
     }
     let mut text = record.to_string();

@@ -10,8 +10,8 @@ use milena_runtime::sync::{mpsc, oneshot};
 use milena_runtime::{Lane, Runtime, select};
 use milena_types::{NodeId, Uuid};
 
+use crate::services::supervisor::Companions;
 use crate::{Problem, output};
-use crate::services::supervisor::{Companions};
 
 /// The distance between a node's client port and its controller port.
 const CONTROLLERS_FROM: u16 = 1_000;
@@ -114,6 +114,7 @@ async fn live(
     let mut companions =
         if id == NodeId(1) { Companions::of(runtime, &config).await? } else { Companions::default() };
     // the directories of the other nodes are beside this one
+    #[cfg(feature = "connect")]
     if let Some((data, _)) = config.log_dirs[0].rsplit_once('/') {
         for number in 1..=NODES_MAX {
             companions.protect(&format!("{data}/{number}"));

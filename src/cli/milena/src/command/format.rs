@@ -8,8 +8,8 @@ use milena_runtime::Runtime;
 use milena_security::sasl::{AddScram, Credentials, ScramCredential, ScramMechanism};
 use milena_types::Uuid;
 
-use crate::{Problem, output};
 use crate::input::configuration::{Configuration, Configured};
+use crate::{Problem, output};
 
 /// Formats a node's directories for a cluster. A single node does not need this, because `milena serve` does
 /// it.

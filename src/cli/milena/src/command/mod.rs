@@ -1,34 +1,23 @@
 //! The command line: all options and their examples. There is one file per command.
 
 pub mod acl;
-pub mod client_file;
 pub mod cluster;
-pub mod companions;
-pub mod configuration;
-pub mod connect;
+#[cfg(feature = "connect")]
 pub mod connector;
 pub mod consume;
 pub mod dev;
 pub mod format;
 pub mod group;
-pub mod http_login;
 pub mod moves;
-pub mod node_login;
-mod own_secrets;
-pub mod password;
 pub mod produce;
-pub mod registry;
+#[cfg(feature = "registry")]
 pub mod schema;
-pub mod separator;
 pub mod serve;
 pub mod settings;
-pub mod sources;
+#[cfg(feature = "sql")]
 pub mod sql;
-pub mod sql_server;
-mod sql_state;
+#[cfg(feature = "streams")]
 pub mod streams;
-pub mod text;
-pub mod time;
 pub mod topic;
 pub mod txn;
 pub mod user;
@@ -39,6 +28,7 @@ use clap::{Args, Parser, Subcommand};
 use milena_client::{Client, ClientConfig, HostPort};
 use milena_runtime::Runtime;
 
+use crate::Problem;
 use crate::input::client_file::{CommandConfig, or_local};
 
 /// Kafka, durable by default, in one binary.
@@ -63,11 +53,14 @@ pub enum Command {
     /// Run a cluster of several nodes in one process, for trying one out
     Dev(dev::Dev),
     /// Run a Schema Registry beside any Kafka cluster
-    Registry(registry::RunRegistry),
+    #[cfg(feature = "registry")]
+    Registry(crate::services::registry::RunRegistry),
     /// Run a Connect worker beside any Kafka cluster
-    Connect(connect::RunConnect),
+    #[cfg(feature = "connect")]
+    Connect(crate::services::connect::RunConnect),
     /// Run a SQL server with ksqlDB's REST API beside any Kafka cluster
-    SqlServer(sql_server::RunSqlServer),
+    #[cfg(feature = "sql")]
+    SqlServer(crate::services::sql_server::RunSqlServer),
     /// Prepare a node's directories for a cluster of several nodes
     Format(format::FormatNode),
     /// Print a random id for a cluster or a directory
@@ -85,16 +78,20 @@ pub enum Command {
     /// Allow and deny operations; list and remove ACLs
     Acl(acl::Acl),
     /// Reset a stream processing application
+    #[cfg(feature = "streams")]
     Streams(streams::Streams),
     /// Send lines from standard input as records
     Produce(produce::Produce),
     /// Print the records of a topic
     Consume(consume::Consume),
     /// Register, list, show, check, compare and delete schemas
+    #[cfg(feature = "registry")]
     Schema(schema::Schema),
     /// Query topics with SQL; create streams, tables and persistent queries
+    #[cfg(feature = "sql")]
     Sql(sql::Sql),
     /// Create, validate, pause, restart and delete connectors; show their states, logs and offsets
+    #[cfg(feature = "connect")]
     Connector(connector::Connector),
 }
 
@@ -126,6 +123,3 @@ impl Bootstrap {
         Ok(Client::with_security(runtime, or_local(file.bootstrap(&self.bootstrap)?), config, security))
     }
 }
-
-/// An error message for the user.
-pub type Problem = String;

@@ -10,8 +10,8 @@ use milena_client::{Acks, Compression, Delivery, Producer, ProducerConfig, Produ
 use milena_runtime::Runtime;
 use milena_types::{PartitionIndex, TopicName};
 
-use crate::input::separator::{Separator};
-use super::{Bootstrap};
+use super::Bootstrap;
+use crate::input::separator::Separator;
 use crate::{Problem, output};
 
 /// The maximum number of unacknowledged records. Above it, reading waits for the oldest one.

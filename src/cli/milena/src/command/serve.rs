@@ -8,9 +8,9 @@ use milena_host::Host;
 use milena_node::{DirectoryError, Node, StartError};
 use milena_runtime::select;
 
-use crate::{Problem, output};
-use crate::services::supervisor::{Companions};
 use crate::input::configuration::{Configuration, Configured};
+use crate::services::supervisor::Companions;
+use crate::{Problem, output};
 
 /// Runs a node: broker, controller, or both. Without options: both, data in ./data, clients on
 /// 127.0.0.1:9092.

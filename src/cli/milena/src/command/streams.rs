@@ -4,7 +4,7 @@ use clap::{Args, Subcommand};
 use milena_runtime::Runtime;
 use milena_streams::Reset;
 
-use super::{Bootstrap};
+use super::Bootstrap;
 use crate::{Problem, output};
 
 /// Reset a stream processing application.

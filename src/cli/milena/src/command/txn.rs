@@ -11,9 +11,9 @@ use milena_runtime::Runtime;
 use milena_types::{ErrorCode, Offset, TopicPartition};
 use serde_json::{Value, json};
 
+use super::Bootstrap;
 use super::group::scope::{self, Scope};
 use crate::input::time::{parse_duration, show_time};
-use super::{Bootstrap};
 use crate::{Problem, output};
 
 /// List, describe and abort transactions; find hanging ones.

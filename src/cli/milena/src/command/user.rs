@@ -5,9 +5,9 @@ use milena_client::{Client, ScramMechanism, ScramUser};
 use milena_runtime::Runtime;
 use serde_json::{Value, json};
 
-use super::{Bootstrap};
+use super::Bootstrap;
+use crate::input::password;
 use crate::{Problem, output};
-use crate::input::{password};
 
 /// Manage SCRAM users.
 #[derive(Args)]

@@ -9,8 +9,8 @@ use milena_config::{ConfigSources, jaas_file_in, read_properties, resolve_provid
 use milena_security::sasl::Jaas;
 
 use super::sources::{self, LocalSources};
+use super::text;
 use crate::{Problem, output};
-use super::{text};
 
 const VARIABLE: &str = "MILENA_COMMAND_CONFIG";
 const JAAS: &str = "sasl.jaas.config";

@@ -7,8 +7,8 @@ use milena_config::{
     resolve_providers,
 };
 
-use crate::{Problem, output};
 use super::sources::{self, LocalSources};
+use crate::{Problem, output};
 
 /// The sources of a node's configuration.
 #[derive(Args)]

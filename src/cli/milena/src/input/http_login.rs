@@ -7,10 +7,10 @@ use milena_config::ConfigSources;
 use milena_http::Url;
 use milena_security::sasl::SaslClient;
 
-use super::client_file::{ClientFile};
-use super::sources::{LocalSources};
-use crate::{Problem};
-use super::{password};
+use super::client_file::ClientFile;
+use super::password;
+use super::sources::LocalSources;
+use crate::Problem;
 
 const PASSWORD_VARIABLE: &str = "MILENA_PASSWORD";
 const SOURCE: &str = "basic.auth.credentials.source";

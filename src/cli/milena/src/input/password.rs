@@ -6,8 +6,8 @@
 use std::io::{self, IsTerminal, Read, Write};
 use std::process::Command;
 
-use crate::{Problem};
-use super::{text};
+use super::text;
+use crate::Problem;
 
 const BYTES_MAX: u64 = 4096;
 

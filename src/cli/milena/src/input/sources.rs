@@ -1,13 +1,36 @@
 //! The sources of a configuration: files and environment variables of this machine, read before a node runs.
 
-#![allow(clippy::disallowed_methods, reason = "the command line reads its input before any node runs")]
+#![allow(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "the command line reads its input before any node runs"
+)]
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use milena_config::{ConfigSources, ForbiddenPath, PathRules};
 
-use crate::services::{own_secrets};
+/// The files and variables that this process has read as its configuration. Connectors are kept away from them.
+#[derive(Clone)]
+pub struct Recorded {
+    pub paths: BTreeSet<String>,
+    pub variables: BTreeSet<String>,
+}
+
+static RECORDED: Mutex<Recorded> =
+    Mutex::new(Recorded { paths: BTreeSet::new(), variables: BTreeSet::new() });
+
+fn lock() -> MutexGuard<'static, Recorded> {
+    RECORDED.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// What this process has read so far.
+pub fn recorded() -> Recorded {
+    lock().clone()
+}
 
 /// The files and environment variables for config providers.
 pub struct LocalSources;
@@ -15,7 +38,7 @@ pub struct LocalSources;
 impl ConfigSources for LocalSources {
     fn variable(&self, name: &str) -> Option<String> {
         let value = std::env::var(name).ok()?;
-        own_secrets::record_variable(name);
+        lock().variables.insert(name.to_owned());
         Some(value)
     }
 
@@ -29,7 +52,7 @@ impl ConfigSources for LocalSources {
     fn file(&self, path: &str) -> Result<Option<Vec<u8>>, String> {
         // A missing file counts too: the next start would read one that a connector has put there.
         if !Path::new(path).exists() {
-            own_secrets::record_file(path);
+            lock().paths.insert(path.to_owned());
         }
         match Path::new(path).is_file() {
             true => read(path).map(Some).map_err(|error| error.to_string()),
@@ -46,7 +69,7 @@ pub fn variables() -> Vec<(String, String)> {
 
 /// The bytes of a file of the configuration. Connectors are kept away from it.
 pub fn read(path: &str) -> io::Result<Vec<u8>> {
-    own_secrets::record_file(path);
+    lock().paths.insert(path.to_owned());
     std::fs::read(path)
 }
 

@@ -9,9 +9,9 @@ use milena_connect::{Worker, WorkerConfig};
 use milena_host::Host;
 use milena_runtime::{Runtime, select};
 
+use super::{child, own_secrets};
 use crate::input::sources::{self, LocalSources};
 use crate::{Problem, output};
-use super::{supervisor, own_secrets};
 
 /// The options of a worker.
 #[derive(Args)]
@@ -74,7 +74,7 @@ pub fn of_node(node: &Settings) -> Result<WorkerConfig, Problem> {
 impl RunConnect {
     async fn config(self, runtime: &Runtime) -> Result<WorkerConfig, Problem> {
         let mut config = if self.child {
-            let parent = companions::attach_to_parent()?;
+            let parent = child::attach_to_parent()?;
             let mut config = of_node(&parent.settings)?;
             config.own_secrets.extend(parent.own_secrets);
             if let Some(node) = parent.login {
@@ -112,8 +112,18 @@ pub async fn run(host: &Host, asked: RunConnect) -> Result<(), Problem> {
     let config = asked.config(&runtime).await?;
     config.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     let mut signals = host.shutdown_signal().map_err(|error| format!("cannot wait for signals: {error}"))?;
-    let plugins = [milena_connect_files::plugins(), milena_connect_postgres::plugins()].concat();
+    let plugins = [
+        Vec::new(),
+        #[cfg(feature = "connect-files")]
+        milena_connect_files::plugins(),
+        #[cfg(feature = "connect-postgres")]
+        milena_connect_postgres::plugins(),
+    ]
+    .concat();
+    #[cfg(feature = "connect-postgres")]
     let validators = milena_connect_postgres::validators();
+    #[cfg(not(feature = "connect-postgres"))]
+    let validators = Default::default();
     let worker = select! {
         started = Worker::start_with_validators(&runtime, config, plugins, validators) => {
             started.map_err(|error| format!("Connect cannot start: {error}"))?

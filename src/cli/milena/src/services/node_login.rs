@@ -12,7 +12,7 @@ use milena_runtime::Runtime;
 use milena_security::sasl::{Mechanism, SaslClient};
 use serde_json::{Value, json};
 
-use crate::{Problem};
+use crate::Problem;
 
 /// The only service that calls others.
 const CALLER: &str = "sql";

@@ -1,6 +1,6 @@
 //! Collects the files and environment variables of a node or a worker, which connectors must not reach.
 //!
-//! Whatever this process reads through [`super::sources`] is recorded as it happens. So a new kind of configuration
+//! Whatever this process reads through [`sources`] is recorded as it happens. So a new kind of configuration
 //! file is protected without an entry here.
 
 #![allow(
@@ -9,10 +9,8 @@
     reason = "the command line reads its own input"
 )]
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use milena_config::{ServerConfig, read_properties, resolve_providers};
 use milena_connect::OwnSecrets;
@@ -20,39 +18,54 @@ use milena_metadata::ConfigResource;
 use milena_node::Node;
 use milena_types::NodeId;
 
-use crate::{Problem};
-use crate::input::sources::{self, LocalSources};
+use crate::Problem;
+use crate::input::sources::{self, LocalSources, Recorded};
 
 /// The variables of Kafka's container images and of Milena's commands.
 const VARIABLE_PREFIXES: [&str; 2] = ["KAFKA_", "MILENA_"];
 /// The variables that every JVM reads. The node takes settings from them, such as the password of a trust store.
 const JAVA_VARIABLES: [&str; 2] = ["JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS"];
 
-static RECORDED: Mutex<OwnSecrets> =
-    Mutex::new(OwnSecrets { paths: BTreeSet::new(), variables: BTreeSet::new() });
-
-fn lock() -> MutexGuard<'static, OwnSecrets> {
-    RECORDED.lock().unwrap_or_else(PoisonError::into_inner)
+/// What the Connect worker of a node keeps from its connectors.
+pub struct NodeSecrets {
+    node_id: NodeId,
+    secrets: OwnSecrets,
 }
 
-/// Notes that the file at `path` is part of the configuration.
-pub fn record_file(path: &str) {
-    lock().paths.insert(path.to_owned());
-}
+impl NodeSecrets {
+    /// The secrets of the node with this configuration.
+    pub fn of(config: &ServerConfig) -> Result<NodeSecrets, Problem> {
+        Ok(NodeSecrets { node_id: config.node_id, secrets: of_node(config)? })
+    }
 
-/// Notes that the environment variable `name` is part of the configuration.
-pub fn record_variable(name: &str) {
-    lock().variables.insert(name.to_owned());
+    /// Adds a file or directory.
+    pub fn add_path(&mut self, path: &str) {
+        self.secrets.paths.insert(path.to_owned());
+    }
+
+    /// All secrets so far, with the stores that the dynamic configuration of `node` names now.
+    pub fn current(&mut self, node: &Node) -> &OwnSecrets {
+        if let Some(broker) = node.broker() {
+            let snapshot = broker.snapshot_now();
+            for resource in [ConfigResource::broker(self.node_id), ConfigResource::cluster()] {
+                for (key, value) in snapshot.image.overrides(&resource) {
+                    self.secrets.add_named_by(key, value);
+                }
+            }
+        }
+        &self.secrets
+    }
 }
 
 /// What this process has read so far.
 pub fn recorded() -> OwnSecrets {
-    lock().clone()
+    let Recorded { paths, variables } = sources::recorded();
+    OwnSecrets { paths, variables }
 }
 
 /// The secrets of the node that this process has configured, with those of its SQL server. The Connect worker adds
 /// what its own file names.
-pub fn of_node(config: &ServerConfig) -> Result<OwnSecrets, Problem> {
+fn of_node(config: &ServerConfig) -> Result<OwnSecrets, Problem> {
     let mut own = OwnSecrets::default();
     for (key, value, _) in config.settings.iter() {
         own.add_named_by(key, value);
@@ -70,17 +83,6 @@ pub fn of_node(config: &ServerConfig) -> Result<OwnSecrets, Problem> {
 
     own.extend(recorded());
     Ok(own)
-}
-
-/// Adds the stores that the dynamic configuration of `node`, which has the id `id`, names.
-pub fn add_dynamic(own: &mut OwnSecrets, node: &Node, id: NodeId) {
-    let Some(broker) = node.broker() else { return };
-    let snapshot = broker.snapshot_now();
-    for resource in [ConfigResource::broker(id), ConfigResource::cluster()] {
-        for (key, value) in snapshot.image.overrides(&resource) {
-            own.add_named_by(key, value);
-        }
-    }
 }
 
 fn add_environment(own: &mut OwnSecrets) {

@@ -13,13 +13,10 @@ use milena_http::Server;
 use milena_registry::Registry;
 use milena_runtime::{Runtime, select};
 
+use super::child;
 use crate::input::client_file::{brokers, or_local};
 use crate::input::sources::{self, LocalSources};
 use crate::{Problem, output};
-use super::{supervisor};
-
-/// The deepest valid JSON Schema needs more than the usual 2 MiB in an unoptimised build.
-pub const STACK_BYTES: usize = 16 << 20;
 
 /// The options of the registry.
 #[derive(Args)]
@@ -74,7 +71,7 @@ impl RunRegistry {
                 key == "bootstrap.servers"
                     || (SecuritySettings::is_key(key) && !SecuritySettings::is_misspelt(key))
             };
-            !companions::is_key("registry", &one.key)
+            !child::is_key("registry", &one.key)
                 && !one.key.starts_with("config.providers")
                 && !one.key.strip_prefix(STORE).is_some_and(is_of_store)
         };
@@ -88,7 +85,7 @@ impl RunRegistry {
 
     async fn settings_and_login(&self, runtime: &Runtime) -> Result<(Settings, ClusterLogin), Problem> {
         if self.child {
-            let parent = companions::attach_to_parent()?;
+            let parent = child::attach_to_parent()?;
             let login = match parent.login {
                 Some(node) => node.login(runtime, &SecuritySettings::default(), None).await?,
                 None => self.bootstrap.clone().into(),

@@ -14,12 +14,12 @@ use milena_runtime::{Runtime, select};
 use milena_sql::{QueriesFile, Server};
 use milena_tls::TlsConnector;
 
+use super::child;
+use super::sql_state::StateDirectory;
 use crate::input::client_file::{brokers, or_local};
-use crate::input::http_login::{service_keys};
+use crate::input::http_login::service_keys;
 use crate::input::sources::{self, LocalSources};
-use super::sql_state::{StateDirectory};
 use crate::{Problem, output};
-use super::{supervisor};
 
 /// The options of a server.
 #[derive(Args)]
@@ -134,7 +134,7 @@ fn config(settings: Vec<Setting>) -> Result<Config, Problem> {
             "ksql.streams.state.dir" | "state.dir" => state_dir = non_empty(&setting.value),
             "ksql.queries.file" | "queries.file" => queries_file = non_empty(&setting.value),
             "listeners" => addresses = Some(listeners(&setting)?),
-            key if key.starts_with("milena.http.") && companions::is_key("sql", key) => http.push(setting),
+            key if key.starts_with("milena.http.") && child::is_key("sql", key) => http.push(setting),
             key if key.starts_with("config.providers") || is_of_url(key) => {}
             key if SecuritySettings::is_misspelt(key) && key != "ssl.client.authentication" => {
                 ignored.push(setting.key)
@@ -153,7 +153,7 @@ fn config(settings: Vec<Setting>) -> Result<Config, Problem> {
         *url = configured.map_err(|error| format!("the keys below {prefix} are wrong: {error}"))?;
     }
     if let Some(path) = queries_file {
-        let script = super::sql::read(&path)?;
+        let script = crate::input::script::read(&path)?;
         sql.queries_file = Some(QueriesFile::new(&path, &script).map_err(|error| error.to_string())?);
     }
     Ok(Config { bootstrap, security, http: http_config(http, addresses, &values)?, sql, state_dir, ignored })
@@ -195,7 +195,7 @@ impl RunSqlServer {
     async fn config(self, runtime: &Runtime) -> Result<(Config, ClusterLogin, StateDirectory), Problem> {
         let mut log_dirs = None;
         let (mut config, node) = if self.child {
-            let parent = companions::attach_to_parent()?;
+            let parent = child::attach_to_parent()?;
             log_dirs = Some(parent.settings.value("log.dirs").list().to_vec());
             (of_node(&parent.settings, parent.login.as_ref().map(|node| &node.caller))?, parent.login)
         } else {

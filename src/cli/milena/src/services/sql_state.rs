@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 use milena_runtime::Runtime;
 
-use crate::{Problem};
+use crate::Problem;
 
 const OWNER_ONLY: u32 = 0o700;
 

@@ -13,18 +13,19 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use milena_access::open_address;
-use milena_config::{Endpoint, HttpConfig, ServerConfig, Settings, broker_key};
-use milena_connect::OwnSecrets;
+use milena_config::{Endpoint, HttpConfig, ServerConfig, Settings};
 use milena_node::Node;
 use milena_node::services::{self, ServiceListeners};
 use milena_runtime::Runtime;
-use milena_types::{Instant, NodeId};
+use milena_types::Instant;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
-use super::node_login::{self, NodeLogin};
-use crate::{Problem};
-use super::{own_secrets};
+use super::child::is_key;
+use super::node_login;
+#[cfg(feature = "connect")]
+use super::own_secrets::NodeSecrets;
+use crate::Problem;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const BACKOFF_MIN: Duration = Duration::from_millis(200);
@@ -40,7 +41,7 @@ struct Service {
     /// What messages call it.
     title: &'static str,
     addresses: fn(&HttpConfig) -> &[Endpoint],
-    /// Finds wrong settings before the node starts.
+    /// Finds wrong settings before the node starts. It fails if this build lacks the service.
     check: fn(&Settings) -> Result<(), Problem>,
 }
 
@@ -49,28 +50,30 @@ const SERVICES: &[Service] = &[
         command: "registry",
         title: "the registry",
         addresses: |http| &http.registry,
+        #[cfg(feature = "registry")]
         check: |_| Ok(()),
+        #[cfg(not(feature = "registry"))]
+        check: |_| Err(crate::missing_feature("registry")),
     },
     Service {
         command: "connect",
         title: "the Connect worker",
         addresses: |http| &http.connect,
+        #[cfg(feature = "connect")]
         check: |settings| super::connect::of_node(settings).map(drop),
+        #[cfg(not(feature = "connect"))]
+        check: |_| Err(crate::missing_feature("connect")),
     },
     Service {
         command: "sql-server",
         title: "the SQL server",
         addresses: |http| &http.sql,
+        #[cfg(feature = "sql")]
         check: |settings| super::sql_server::of_node(settings, None).map(drop),
+        #[cfg(not(feature = "sql"))]
+        check: |_| Err(crate::missing_feature("sql")),
     },
 ];
-
-/// Whether the service with this command uses the key `name`.
-pub fn is_key(command: &str, name: &str) -> bool {
-    let own = format!("milena.{}.", command.trim_end_matches("-server"));
-    broker_key(name).is_some()
-        && ["http.", "milena.http.", "milena.audit.", &own].iter().any(|start| name.starts_with(start))
-}
 
 /// The children of a node. Dropping this kills them, which loses nothing: all their state is in topics.
 #[derive(Default)]
@@ -82,15 +85,14 @@ pub struct Companions {
     /// Set if the children must log in.
     secured: Option<ServerConfig>,
     listeners: Option<ServiceListeners>,
-    /// What the Connect worker keeps from connectors.
-    own_secrets: OwnSecrets,
     /// Set if there is a Connect worker.
-    node_id: Option<NodeId>,
+    #[cfg(feature = "connect")]
+    secrets: Option<NodeSecrets>,
 }
 
 struct Companion {
     service: &'static Service,
-    /// What [`attach_to_parent`] reads.
+    /// What [`super::child::attach_to_parent`] reads.
     told: Value,
     process: Option<Child>,
     /// When it was started, or may be started again.
@@ -152,25 +154,28 @@ impl Companions {
                 .await
                 .map_err(|error| format!("milena.http.ssl: {error}"))?;
         }
+        #[cfg(feature = "connect")]
         if config.roles.broker && !config.http.connect.is_empty() {
-            companions.own_secrets = own_secrets::of_node(config)?;
-            companions.node_id = Some(config.node_id);
+            companions.secrets = Some(NodeSecrets::of(config)?);
         }
         Ok(companions)
     }
 
     /// Keeps connectors away from `path` too.
+    #[cfg(feature = "connect")]
     pub fn protect(&mut self, path: &str) {
-        self.own_secrets.paths.insert(path.to_owned());
+        if let Some(secrets) = &mut self.secrets {
+            secrets.add_path(path);
+        }
     }
 
     /// Tells the Connect worker what to keep from connectors. The dynamic configuration can name other key stores
     /// at any time. A running worker then starts again, which also closes a store that a task has open.
+    #[cfg(feature = "connect")]
     fn tell_own_secrets(&mut self, node: &Node) {
         let worker = self.all.iter_mut().find(|companion| companion.service.command == "connect");
-        let Some((worker, node_id)) = worker.zip(self.node_id) else { return };
-        own_secrets::add_dynamic(&mut self.own_secrets, node, node_id);
-        let own_secrets = json!(self.own_secrets);
+        let Some((worker, secrets)) = worker.zip(self.secrets.as_mut()) else { return };
+        let own_secrets = json!(secrets.current(node));
         if worker.told["own_secrets"] == own_secrets {
             return;
         }
@@ -207,6 +212,7 @@ impl Companions {
             if address.ip().is_unspecified() {
                 address.set_ip(Ipv4Addr::LOCALHOST.into());
             }
+            #[cfg(feature = "connect")]
             self.tell_own_secrets(node);
             for companion in &mut self.all {
                 let now = runtime.clock.now();
@@ -280,32 +286,4 @@ impl Drop for Companion {
     fn drop(&mut self) {
         self.kill();
     }
-}
-
-/// What a child learns from its parent.
-pub struct Parent {
-    /// The node's settings that concern the service.
-    pub settings: Settings,
-    /// Set if the node is secured.
-    pub login: Option<NodeLogin>,
-    /// The node's files and variables. Only the Connect worker is told them.
-    pub own_secrets: OwnSecrets,
-}
-
-/// In the child: reads what the parent sends, and ends the process when the parent has ended.
-pub fn attach_to_parent() -> Result<Parent, Problem> {
-    const SILENT: &str = "the parent process sent no settings";
-    let line = io::stdin().lines().next().and_then(Result::ok).unwrap_or_default();
-    let told: Value = serde_json::from_str(&line).map_err(|_| SILENT)?;
-    std::thread::spawn(|| {
-        let _ = io::copy(&mut io::stdin(), &mut io::sink());
-        std::process::exit(0);
-    });
-    let settings = Settings::from(node_login::settings(&told["settings"]).ok_or(SILENT)?);
-    let login = told.get("node").map(|node| NodeLogin::from_json(node).ok_or(SILENT)).transpose()?;
-    let (settings, _) = settings.map_err(|error| error.to_string())?;
-    crate::logging::audit_to(settings.get("milena.audit.log"))?;
-    let own_secrets: Option<OwnSecrets> =
-        serde_json::from_value(told["own_secrets"].clone()).map_err(|_| SILENT)?;
-    Ok(Parent { settings, login, own_secrets: own_secrets.unwrap_or_default() })
 }

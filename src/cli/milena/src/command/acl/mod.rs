@@ -7,8 +7,8 @@ use milena_client::{AclBinding, Client, Permission};
 use milena_runtime::Runtime;
 use serde_json::json;
 
-use self::selection::{Selection};
-use super::{Bootstrap};
+use self::selection::Selection;
+use super::Bootstrap;
 use crate::{Problem, output};
 
 /// Manage ACLs.

@@ -7,7 +7,7 @@ use milena_client::{AclBinding, AclFilter, Operation, PatternType, Permission, R
 use milena_security::acl::{CLUSTER_NAME, Cidr, WILDCARD, host_text};
 use milena_types::{InvalidTopicName, TopicName};
 
-use crate::{Problem};
+use crate::Problem;
 
 /// Which principals may do what with which resources.
 #[derive(Args)]

@@ -8,8 +8,8 @@ use clap::Args;
 use milena_config::{parse_set, read_properties};
 use serde_json::Value;
 
-use crate::{Problem};
-use crate::input::{text};
+use crate::Problem;
+use crate::input::text;
 
 const FILE_BYTES_MAX: u64 = 4 << 20;
 

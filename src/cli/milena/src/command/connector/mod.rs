@@ -12,9 +12,9 @@ use milena_runtime::Runtime;
 use serde_json::{Value, json};
 
 use self::file::{Definition, Described};
+use crate::input::client_file::CommandConfig;
+use crate::input::http_login::HttpLogin;
 use crate::{Problem, output};
-use crate::input::client_file::{CommandConfig};
-use crate::input::http_login::{HttpLogin};
 
 /// Longer than a worker waits for its brokers.
 const TIMEOUT: Duration = Duration::from_secs(40);

@@ -3,7 +3,7 @@
 use milena_types::Timestamp;
 use serde_json::Value;
 
-use crate::input::time::{show_time};
+use crate::input::time::show_time;
 use crate::output::{self, printable};
 
 /// A string without its quotes, or other JSON.

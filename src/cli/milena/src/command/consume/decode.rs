@@ -4,20 +4,16 @@ use std::collections::BTreeSet;
 
 use milena_client::Record;
 use milena_client::registry::{RecordPart, Registry, RegistryError, SchemaId};
+use milena_runtime::Runtime;
 use milena_types::PartitionIndex;
 
+use super::{Consume, Decoded};
+use crate::command::schema;
 use crate::{Problem, output};
-use crate::command::{schema};
 
 /// How many unusable ids are remembered. Binary data can look like any id.
 const UNUSABLE_MAX: usize = 100_000;
 const WARNINGS_MAX: u64 = 10;
-
-/// A key or value as JSON text.
-pub struct Decoded {
-    pub id: SchemaId,
-    pub json: String,
-}
 
 pub struct Decoder {
     registry: Registry,
@@ -26,12 +22,27 @@ pub struct Decoder {
 }
 
 impl Decoder {
-    pub fn new(registry: Registry) -> Decoder {
-        Decoder { registry, unusable: BTreeSet::new(), warnings: 0 }
+    /// A decoder with the registry that the options name.
+    pub fn new(runtime: &Runtime, consume: &Consume) -> Result<Decoder, Problem> {
+        let file = consume.bootstrap.file.read()?;
+        let url = schema::url(consume.registry.as_deref(), &file, &consume.login.settings(&file)?)?;
+        Ok(Decoder { registry: Registry::new(runtime, url), unusable: BTreeSet::new(), warnings: 0 })
+    }
+
+    /// Decodes the value of `record`, and its key if that is shown.
+    pub(super) async fn key_and_value(
+        &mut self,
+        partition: PartitionIndex,
+        record: &Record,
+        shows_key: bool,
+    ) -> Result<[Option<Decoded>; 2], Problem> {
+        let key = if shows_key { self.decode(partition, record, RecordPart::Key).await? } else { None };
+        let value = self.decode(partition, record, RecordPart::Value).await?;
+        Ok([key, value])
     }
 
     /// `None` if the data is to be shown as it is. Fails only if the registry cannot be asked.
-    pub async fn decode(
+    async fn decode(
         &mut self,
         partition: PartitionIndex,
         record: &Record,
@@ -44,7 +55,12 @@ impl Decoder {
             return Ok(None);
         };
         let reason = match self.registry.schema(id).await.map(|schema| schema.decode(&payload)) {
-            Ok(Ok(json)) => return Ok(Some(Decoded { id, json })),
+            Ok(Ok(json)) => {
+                return Ok(Some(match id {
+                    SchemaId::Id(number) => Decoded { json, id_kind: "id", id: number.into() },
+                    SchemaId::Guid(_) => Decoded { json, id_kind: "guid", id: id.to_string().into() },
+                }));
+            }
             Ok(Err(error)) => error.to_string(),
             Err(error @ (RegistryError::Refused { code: 40401..=40403, .. } | RegistryError::Schema(_))) => {
                 if self.unusable.len() < UNUSABLE_MAX {

@@ -10,7 +10,7 @@ use milena_types::{Offset, TopicPartition};
 use serde_json::{Value, json};
 
 use super::{NONE, found, named_or_all, or_none, report};
-use crate::command::{Bootstrap};
+use crate::command::Bootstrap;
 use crate::{Problem, output};
 
 /// The arguments of `milena group lag`.

@@ -18,7 +18,7 @@ use milena_runtime::Runtime;
 use milena_types::ErrorCode;
 use serde_json::{Value, json};
 
-use super::{Bootstrap};
+use super::Bootstrap;
 use crate::{Problem, output};
 use scope::Scope;
 

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use milena_formats::csv::{self, Row, Spaces};
 use milena_types::{Offset, PartitionIndex, TopicName, TopicPartition};
 
-use crate::input::text::{decode};
+use crate::input::text::decode;
 
 /// Separators by preference.
 const SEPARATORS: [char; 4] = [',', ';', '\t', '|'];

@@ -17,8 +17,8 @@ use super::offsets_file::{self, FileOffset};
 use super::plan::{Known, NewOffset, Target, new_offset};
 use super::scope::{self, Scope};
 use super::{NONE, explain, is_missing, report, unsupported};
-use crate::input::time::{parse_duration};
-use crate::command::{Bootstrap};
+use crate::command::Bootstrap;
+use crate::input::time::parse_duration;
 use crate::{Problem, output};
 
 /// The maximum size of a file with offsets: a million partitions.

@@ -12,7 +12,7 @@ use milena_schema::MAX_TEXT_BYTES;
 use serde_json::Value;
 
 use super::{Outcome, parse_version};
-use crate::input::{text};
+use crate::input::text;
 
 /// UTF-16 takes twice the space, and a byte order mark.
 const FILE_BYTES_MAX: usize = 2 * MAX_TEXT_BYTES + 2;

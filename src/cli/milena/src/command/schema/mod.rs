@@ -13,10 +13,10 @@ use milena_client::registry::{
 use milena_runtime::Runtime;
 use serde_json::json;
 
-use self::file::{FileOptions};
-use crate::{Problem, output};
+use self::file::FileOptions;
 use crate::input::client_file::{ClientFile, CommandConfig};
 use crate::input::http_login::{HttpLogin, HttpSettings};
+use crate::{Problem, output};
 
 type Outcome<T = ()> = Result<T, Box<dyn Error + Send + Sync>>;
 

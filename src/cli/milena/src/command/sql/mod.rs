@@ -16,14 +16,13 @@ use milena_runtime::{Runtime, select};
 use milena_sql::{Event, SCRIPT_DEPTH_MAX, Session, Settings, Shell, statements};
 use print::{Format, Printer};
 
+use super::schema;
 use crate::input::client_file::{CommandConfig, or_local};
-use crate::input::http_login::{HttpLogin};
+use crate::input::http_login::HttpLogin;
+use crate::input::script::{SCRIPT_BYTES_MAX, read, text_of};
 use crate::{Problem, output};
-use super::{schema};
-use crate::input::{sources};
 
 const DEFAULT_SERVER: &str = "http://127.0.0.1:8088";
-const SCRIPT_BYTES_MAX: u64 = 4 << 20;
 
 /// The options of `milena sql`.
 #[derive(Args)]
@@ -81,18 +80,6 @@ pub struct Sql {
     /// A variable as with DEFINE; may be given several times
     #[arg(long, short = 'd', value_name = "NAME=VALUE")]
     define: Vec<String>,
-}
-
-fn text_of(bytes: Vec<u8>, name: &str) -> Result<String, Problem> {
-    // UTF-16 shrinks when it is decoded, so the parser would not notice that the end was cut off
-    if bytes.len() as u64 > SCRIPT_BYTES_MAX {
-        return Err(format!("{name}: The script is larger than {} MiB.", SCRIPT_BYTES_MAX >> 20));
-    }
-    milena_text::encoding::decode_lines(&bytes).map_err(|error| format!("{name}: {error}"))
-}
-
-pub(super) fn read(file: &str) -> Result<String, Problem> {
-    text_of(sources::read(file).map_err(|error| format!("{file}: {error}"))?, file)
 }
 
 impl Sql {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use milena_runtime::Runtime;
 use milena_sql::{Sandbox, Session, statements};
 
-use super::{read};
+use crate::input::script::read;
 use crate::{Problem, output};
 
 struct Test<'a> {

@@ -1,0 +1,12 @@
+//! What commands read: files, the environment, passwords, and values as people write them.
+
+pub mod client_file;
+pub mod configuration;
+pub mod http_login;
+pub mod password;
+#[cfg(feature = "sql")]
+pub mod script;
+pub mod separator;
+pub mod sources;
+pub mod text;
+pub mod time;

@@ -1,0 +1,55 @@
+//! A service as the child of `milena serve`: the settings that it is given, and how it gets them.
+
+#![allow(clippy::disallowed_methods, reason = "a thread watches standard input")]
+
+use std::io;
+
+use milena_config::{Settings, broker_key};
+#[cfg(feature = "connect")]
+use milena_connect::OwnSecrets;
+use serde_json::Value;
+
+use super::node_login::{self, NodeLogin};
+use crate::Problem;
+
+/// Whether the service with this command uses the key `name`.
+pub fn is_key(command: &str, name: &str) -> bool {
+    let own = format!("milena.{}.", command.trim_end_matches("-server"));
+    broker_key(name).is_some()
+        && ["http.", "milena.http.", "milena.audit.", &own].iter().any(|start| name.starts_with(start))
+}
+
+/// What a child learns from its parent.
+pub struct Parent {
+    /// The node's settings that concern the service.
+    pub settings: Settings,
+    /// Set if the node is secured.
+    pub login: Option<NodeLogin>,
+    /// The node's files and variables. Only the Connect worker is told them.
+    #[cfg(feature = "connect")]
+    pub own_secrets: OwnSecrets,
+}
+
+/// Reads what the parent sends, and ends the process when the parent has ended.
+pub fn attach_to_parent() -> Result<Parent, Problem> {
+    const SILENT: &str = "the parent process sent no settings";
+    let line = io::stdin().lines().next().and_then(Result::ok).unwrap_or_default();
+    let told: Value = serde_json::from_str(&line).map_err(|_| SILENT)?;
+    std::thread::spawn(|| {
+        let _ = io::copy(&mut io::stdin(), &mut io::sink());
+        std::process::exit(0);
+    });
+    let settings = Settings::from(node_login::settings(&told["settings"]).ok_or(SILENT)?);
+    let login = told.get("node").map(|node| NodeLogin::from_json(node).ok_or(SILENT)).transpose()?;
+    let (settings, _) = settings.map_err(|error| error.to_string())?;
+    crate::logging::audit_to(settings.get("milena.audit.log"))?;
+    #[cfg(feature = "connect")]
+    let own_secrets: Option<OwnSecrets> =
+        serde_json::from_value(told["own_secrets"].clone()).map_err(|_| SILENT)?;
+    Ok(Parent {
+        settings,
+        login,
+        #[cfg(feature = "connect")]
+        own_secrets: own_secrets.unwrap_or_default(),
+    })
+}

@@ -1,0 +1,16 @@
+//! The Schema Registry, Connect and the SQL server: the commands that run them, and how `milena serve` keeps them
+//! running as its children.
+
+mod child;
+#[cfg(feature = "connect")]
+pub mod connect;
+mod node_login;
+#[cfg(feature = "connect")]
+mod own_secrets;
+#[cfg(feature = "registry")]
+pub mod registry;
+#[cfg(feature = "sql")]
+pub mod sql_server;
+#[cfg(feature = "sql")]
+mod sql_state;
+pub mod supervisor;
