@@ -8,7 +8,7 @@ mod cluster;
 mod groups;
 mod sessions;
 mod streams;
-#[path = "../support/mod.rs"]
+#[path = "../../support/mod.rs"]
 mod support;
 mod topics;
 mod transactions;

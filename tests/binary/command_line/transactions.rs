@@ -1,7 +1,7 @@
 //! The smoke test of the client's transactions, its example, and `milena txn`.
 
 #[allow(dead_code, reason = "the test calls the example's step, not its `main`")]
-#[path = "../../src/client/client/examples/exactly_once.rs"]
+#[path = "../../../src/client/client/examples/exactly_once.rs"]
 mod example;
 
 use std::time::Duration;
