@@ -1,24 +1,19 @@
 //! Exchanges partition directories between Apache Kafka 4.3.1 and our log, in both directions, and checks the
 //! results with Kafka's consumer and `kafka-dump-log`. Needs Java and Maven, so it is not part of the default
-//! tests: `cargo xtask qualify kafka-directories`, or `cargo test -p milena --test kafka_directories`.
-
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
-
-mod support;
+//! tests: `cargo xtask qualify kafka-directories`, or `cargo test -p milena --test beside_kafka directories::`.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::support::kafka::{Kafka, tool};
+use crate::support::{ANY_PORT, Scratch, Server};
 use bytes::Bytes;
 use milena_batch::{Batch, BatchBuilder, Compression, EndMarker, Header, Limits};
-use milena_host::{Host, HostOptions};
 use milena_log::{Committer, Log, LogConfig, RecoveryPoints, RecoveryReport};
 use milena_runtime::{Disk, Lane, Runtime};
 use milena_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp, Uuid};
-use support::kafka::{Kafka, tool};
-use support::{ANY_PORT, Scratch, Server};
 
 const CODECS: [Compression; 5] =
     [Compression::None, Compression::Gzip, Compression::Snappy, Compression::Lz4, Compression::Zstd];
@@ -182,7 +177,7 @@ fn only_overwritten_records_and_tombstones_may_be_cleaned() {
 /// must return afterwards. `shown`: the records that Kafka has returned before. If `went_on`, Kafka may have
 /// cleaned the compacted topic since then.
 fn take_over(data: &Path, shown: &[String], went_on: bool) -> Vec<String> {
-    let host = Host::new(HostOptions::default()).expect("the host starts");
+    let host = crate::support::host();
     let runtime = host.runtime();
     host.block_on(async {
         let ours = Ours::mount(&runtime, data).await;
@@ -359,7 +354,7 @@ fn kafka_serves_directories_that_we_have_written() {
     for (topic, _) in &ids {
         fs::remove_dir_all(kafka.data().join(format!("{topic}-0"))).expect("Kafka made it");
     }
-    let host = Host::new(HostOptions::default()).expect("the host starts");
+    let host = crate::support::host();
     let runtime = host.runtime();
     let expected: Vec<String> = host.block_on(async {
         let ours = Ours::mount(&runtime, &kafka.data()).await;

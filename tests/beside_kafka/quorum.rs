@@ -1,17 +1,13 @@
 //! A quorum with two voters of Apache Kafka 4.3.1 and one of ours, all of them brokers and controllers. The
 //! active controller is killed: first Kafka's, so that ours takes over, then ours. Topics are created under
 //! both controllers, through both kinds of brokers. Needs Java and Maven, so it is not part of the default
-//! tests: `cargo xtask qualify kafka-quorum`, or `cargo test -p milena --test kafka_quorum`.
+//! tests: `cargo xtask qualify kafka-quorum`, or `cargo test -p milena --test beside_kafka quorum::`.
 
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
-
-mod support;
-
+use crate::support::cluster::{random_id, wait_for};
+use crate::support::kafka::tool;
+use crate::support::mixed::Mixed;
 use milena_wire::Str;
 use milena_wire::messages::describe_quorum_request::{DescribeQuorumRequest, PartitionData, TopicData};
-use support::cluster::{random_id, wait_for};
-use support::kafka::tool;
-use support::mixed::Mixed;
 
 /// The index of our node. The other nodes are Kafka's.
 const OURS: usize = 2;

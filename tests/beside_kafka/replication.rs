@@ -2,22 +2,18 @@
 //! and under ours. Each broker follows the other, takes over when the other is killed, and returns the
 //! leadership. No acknowledged record is lost, and both have the same bytes. Needs Java, Maven and kcat, so
 //! it is not part of the default tests: `cargo xtask qualify kafka-replication`, or `cargo test -p milena
-//! --test kafka_replication`. KAFKA_VERSION=4.2.1 selects another release.
-
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
-
-mod support;
+//! --test beside_kafka replication::`. KAFKA_VERSION=4.2.1 selects another release.
 
 use std::fs;
 use std::io::Write;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
+use crate::support::cluster::{random_id, wait_for};
+use crate::support::metadata_log::store;
+use crate::support::mixed::Mixed;
+use crate::support::{foreign, milena};
 use serde_json::Value;
-use support::cluster::{random_id, wait_for};
-use support::metadata_log::store;
-use support::mixed::Mixed;
-use support::{foreign, milena};
 
 const CONTROLLER: usize = 0;
 const KAFKA: usize = 1;

@@ -2,11 +2,7 @@
 //! controllers and followers are killed, frozen, restarted, and cut off from each other if the machine allows
 //! network namespaces. In the end, every consumer has read each record once and in order, and all replicas
 //! have the same bytes. Needs Java, Maven, kcat and several minutes, so it is not part of the default tests:
-//! `cargo xtask qualify siege`, or `cargo test -p milena --test siege`.
-
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
-
-mod support;
+//! `cargo xtask qualify siege`, or `cargo test -p milena --test beside_kafka siege::`.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
@@ -17,12 +13,12 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
+use crate::support::cluster::{random_id, wait_for};
+use crate::support::foreign;
+use crate::support::kafka::{self, script};
+use crate::support::mixed::Mixed;
+use crate::support::namespaces::Namespaces;
 use serde_json::Value;
-use support::cluster::{random_id, wait_for};
-use support::foreign;
-use support::kafka::{self, script};
-use support::mixed::Mixed;
-use support::namespaces::Namespaces;
 
 const TOPIC: &str = "besieged";
 /// Each partition has its own producer and consumer, alternating between librdkafka and Java.

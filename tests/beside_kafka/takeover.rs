@@ -1,19 +1,15 @@
 //! Moves a whole node between Apache Kafka 4.3.1 and ours. `kafka-storage` formats the directory, then ours,
 //! Kafka and ours again run on it, with its metadata log. Each must serve everything that the other has
 //! acknowledged. Needs Java and Maven, so it is not part of the default tests: `cargo xtask qualify
-//! kafka-takeover`, or `cargo test -p milena --test kafka_takeover`.
-
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
-
-mod support;
+//! kafka-takeover`, or `cargo test -p milena --test beside_kafka takeover::`.
 
 use std::io::Write;
 use std::process::{Command, Stdio};
 
-use support::cluster::{random_id, wait_for};
-use support::kafka::tool;
-use support::metadata_log::store;
-use support::mixed::Mixed;
+use crate::support::cluster::{random_id, wait_for};
+use crate::support::kafka::tool;
+use crate::support::metadata_log::store;
+use crate::support::mixed::Mixed;
 
 struct Node {
     mixed: Mixed,

@@ -1,16 +1,12 @@
 //! Tests of the tools of Apache Kafka 4.3.1 with three of our nodes: moving partitions, electing leaders, and
 //! describing directories and the quorum. Needs Java and Maven, so it is not part of the default tests:
-//! `cargo xtask qualify kafka-tools`, or `cargo test -p milena --test kafka_tools`.
-
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
-
-mod support;
+//! `cargo xtask qualify kafka-tools`, or `cargo test -p milena --test beside_kafka tools::`.
 
 use std::fs;
 
-use support::Scratch;
-use support::cluster::{Cluster, random_id, wait_for};
-use support::kafka::tool;
+use crate::support::Scratch;
+use crate::support::cluster::{Cluster, random_id, wait_for};
+use crate::support::kafka::tool;
 
 struct Operator {
     cluster: Cluster,

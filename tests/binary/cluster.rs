@@ -1,20 +1,16 @@
 //! Tests of clusters of several `milena serve` processes with property files: the quorum, controllers and
 //! brokers, with kill -9 and with bad input.
 
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
-
-mod support;
-
 use std::fs;
 
+use crate::support::cluster::{Cluster, random_id, wait_for};
+use crate::support::{Scratch, Server, Starting, contents, milena};
 use milena_types::Uuid;
 use milena_wire::Str;
 use milena_wire::messages::api_versions_request::ApiVersionsRequest;
 use milena_wire::messages::describe_cluster_request::DescribeClusterRequest;
 use milena_wire::messages::describe_configs_request::{DescribeConfigsRequest, DescribeConfigsResource};
 use milena_wire::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
-use support::cluster::{Cluster, random_id, wait_for};
-use support::{Scratch, Server, Starting, contents, milena};
 
 const COMBINED: &str = "broker,controller";
 /// Formats a controller that joins an existing quorum.

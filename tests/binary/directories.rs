@@ -2,10 +2,6 @@
 //! partitions go to the one with the fewest, an unusable directory is skipped, and directories that do not
 //! belong together are rejected without changes.
 
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
-
-mod support;
-
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::Write;
@@ -13,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
-use support::{ANY_PORT, PATIENCE, Scratch, Server, contents, free_port, milena};
+use crate::support::{ANY_PORT, PATIENCE, Scratch, Server, contents, free_port, milena};
 
 const TOPIC: &str = "letters";
 const PARTITIONS: usize = 6;
@@ -76,7 +72,7 @@ fn is_refused(server: &Server, partition: usize, text: &str) -> bool {
 
 fn is_taken(server: &Server, partition: usize, text: &str, patience: Duration) -> bool {
     let partition = partition.to_string();
-    let mut kcat = support::foreign("kcat", "kcat")
+    let mut kcat = crate::support::foreign("kcat", "kcat")
         .args(["-b", &server.address, "-P", "-t", TOPIC, "-p", &partition])
         .args(["-X", &format!("message.timeout.ms={}", patience.as_millis()), "-X", "acks=all"])
         .stdin(Stdio::piped())
@@ -88,7 +84,7 @@ fn is_taken(server: &Server, partition: usize, text: &str, patience: Duration) -
 }
 
 fn consume(server: &Server, partition: usize) -> String {
-    let read = support::foreign("kcat", "kcat")
+    let read = crate::support::foreign("kcat", "kcat")
         .args(["-b", &server.address, "-C", "-q", "-e", "-t", TOPIC, "-p", &partition.to_string()])
         .output()
         .expect("kcat runs");

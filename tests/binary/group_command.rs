@@ -1,20 +1,15 @@
 //! Tests `milena group` and `milena consume --group` with our broker.
 
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
-
-mod support;
-
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use crate::support::session::Session;
+use crate::support::{PATIENCE, milena};
 use milena_client::{
     Client, ClientConfig, CommittedOffset, InternalTopic, Offset, PartitionIndex, StreamsMember,
     StreamsMemberConfig, Subtopology, Tasks, TopicName, TopicPartition,
 };
-use milena_host::{Host, HostOptions};
 use serde_json::Value;
-use support::session::Session;
-use support::{PATIENCE, milena};
 
 /// A server with the topic `orders`, whose partitions have 10, 20 and 30 records.
 fn session(name: &str) -> Session {
@@ -74,7 +69,7 @@ fn a_group_continues_in_the_other_protocol() {
 fn a_streams_group_is_shown_with_its_tasks_and_lag() {
     let session = Session::with("group-streams", &["--set", "group.streams.initial.rebalance.delay.ms=0"]);
     session.succeed(&["topic", "create", "orders", "-p", "2"], b"");
-    let host = Host::new(HostOptions::default()).expect("a runtime can be made");
+    let host = crate::support::host();
     let address = session.server.address.parse().expect("it is an address");
     let client = Client::new(&host.runtime(), vec![address], ClientConfig::default());
     let mut part = Subtopology::default();

@@ -1,10 +1,6 @@
 //! Tests of consumer groups with kcat (librdkafka): members read, commit, leave and come back, also while the broker or
 //! another member is killed.
 
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
-
-mod support;
-
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Write};
 use std::ops::Range;
@@ -12,8 +8,8 @@ use std::process::{Child, Command, Stdio};
 use std::sync::mpsc;
 use std::thread;
 
-use support::cluster::{Cluster, random_id, wait_for};
-use support::{ANY_PORT, PATIENCE, Scratch, Server, foreign, free_port, milena};
+use crate::support::cluster::{Cluster, random_id, wait_for};
+use crate::support::{ANY_PORT, PATIENCE, Scratch, Server, foreign, free_port, milena};
 
 const TOPIC: &str = "numbers";
 const NO_DELAY: [&str; 2] = ["--set", "group.initial.rebalance.delay.ms=0"];

@@ -1,30 +1,18 @@
 //! Tests of nodes with several listeners: each client gets the addresses of the listener that it uses, and
 //! brokers replicate over the inter-broker listener.
 
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
-
-mod support;
-
 use std::fs;
 use std::io::ErrorKind;
 use std::net::TcpListener;
 
-use milena_host::{Host, HostOptions};
+use crate::support::cluster::{Cluster, free_ports, random_id, wait_for};
+use crate::support::{Scratch, Server, host, milena};
+use milena_host::Host;
 use milena_rpc::RpcClient;
 use milena_wire::messages::describe_cluster_request::DescribeClusterRequest;
 use milena_wire::messages::metadata_request::MetadataRequest;
-use support::cluster::{Cluster, free_ports, random_id, wait_for};
-use support::{Scratch, Server, milena};
 
 const TOPIC: &str = "by-any-listener";
-
-fn host() -> Host {
-    // a failing test must not abort the process, so that its servers are stopped
-    let hook = std::panic::take_hook();
-    let host = Host::new(HostOptions::default()).expect("a runtime can be made");
-    std::panic::set_hook(hook);
-    host
-}
 
 /// The ids and addresses of the brokers for a client of the listener at `address`, from Metadata and from
 /// DescribeCluster.

@@ -2,18 +2,14 @@
 //! with acks=all survive the loss of any node, once and in order, and finally all replicas have the same
 //! bytes. The topic is also moved to other brokers while it is written.
 
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
-
-mod support;
-
 use std::fs;
 use std::io::Write;
 use std::path::Path;
 use std::process::{Child, ChildStdin, Stdio};
 use std::time::Duration;
 
-use support::cluster::{Cluster, random_id, wait_for};
-use support::milena;
+use crate::support::cluster::{Cluster, random_id, wait_for};
+use crate::support::milena;
 
 const TOPIC: &str = "held-by-three";
 /// How long a node stays stopped: longer than the broker session timeout.

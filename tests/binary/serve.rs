@@ -1,17 +1,13 @@
 //! Tests of `milena serve`: it starts, prints the next steps, stops cleanly and starts again. Bad input gets
 //! a one-line error and a non-zero exit code, and changes nothing on the disk.
 
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
-
-mod support;
-
 use std::fs;
 use std::io::{ErrorKind, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
-use support::{ANY_PORT, PATIENCE, Scratch, Server, contents, free_port, milena};
+use crate::support::{ANY_PORT, PATIENCE, Scratch, Server, contents, free_port, milena};
 
 fn serve(data: &Path, more: &[&str]) -> Output {
     let mut arguments = vec!["serve", "--data", data.to_str().expect("the scratch path is UTF-8")];

@@ -1,16 +1,12 @@
 //! Tests that topic settings stored by earlier releases are kept. An unknown or unreadable setting must not
 //! affect the other settings of a topic, or records could be deleted.
 
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
-
-mod support;
-
 use std::io::Write;
 use std::process::Stdio;
 
-use support::cluster::wait_for;
-use support::metadata_log::store;
-use support::{ANY_PORT, Scratch, Server, milena};
+use crate::support::cluster::wait_for;
+use crate::support::metadata_log::store;
+use crate::support::{ANY_PORT, Scratch, Server, milena};
 
 /// Very short retention for topics without their own setting.
 const FORGETFUL: [&str; 6] = [

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
-use milena_host::{Host, HostOptions};
+use milena_host::Host;
 use milena_rpc::RpcClient;
 use milena_wire::Str;
 use milena_wire::messages::describe_quorum_request::{DescribeQuorumRequest, PartitionData, TopicData};
@@ -111,10 +111,7 @@ impl Cluster {
             fs::write(&config, text).expect("a file can be written");
             members.push(Member { id, controller, config, data, server: None });
         }
-        // a failing test must not abort the process, so that its servers are stopped
-        let hook = std::panic::take_hook();
-        let host = Host::new(HostOptions::default()).expect("a runtime can be made");
-        std::panic::set_hook(hook);
+        let host = super::host();
         Cluster { namespaces, scratch, host, members }
     }
 

@@ -17,9 +17,11 @@ use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::mpsc;
+use std::sync::{Mutex, PoisonError, mpsc};
 use std::thread;
 use std::time::Duration;
+
+use milena_host::{Host, HostOptions};
 
 /// The timeout for any output of a process.
 pub const PATIENCE: Duration = Duration::from_secs(60);
@@ -49,7 +51,9 @@ pub struct Scratch(PathBuf);
 impl Scratch {
     /// Creates a new directory. `name` is part of its path.
     pub fn new(name: &str) -> Scratch {
-        let path = std::env::temp_dir().join(format!("milena-{name}-{}", std::process::id()));
+        static CREATED: AtomicU32 = AtomicU32::new(0);
+        let number = CREATED.fetch_add(1, Ordering::Relaxed);
+        let path = std::env::temp_dir().join(format!("milena-{name}-{}-{number}", std::process::id()));
         let _ = fs::remove_dir_all(&path);
         fs::create_dir_all(&path).expect("a temporary directory can be made");
         Scratch(path)
@@ -72,6 +76,19 @@ pub fn milena(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_milena"));
     command.args(arguments).stdin(Stdio::null());
     command
+}
+
+/// A host for a client inside the test.
+pub fn host() -> Host {
+    // A new host installs a panic hook that aborts the process. A failing test must unwind instead, so that its
+    // servers are stopped and the other tests go on. Two tests at once could put back each other's hooks.
+    static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
+    let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
+
+    let hook = std::panic::take_hook();
+    let host = Host::new(HostOptions::default()).expect("a runtime can be made");
+    std::panic::set_hook(hook);
+    host
 }
 
 /// Lets the system choose a free port.

@@ -1,15 +1,10 @@
 //! Tests of our command line with our broker, like the examples in the README.
 
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
-
-#[path = "command_line/produce.rs"]
 mod produce;
-mod support;
-#[path = "command_line/transactions.rs"]
 mod transactions;
 
-use support::session::Session;
-use support::{ANY_PORT, PATIENCE, Scratch, Server, book, free_port, milena};
+use crate::support::session::Session;
+use crate::support::{ANY_PORT, PATIENCE, Scratch, Server, book, free_port, milena};
 
 #[test]
 fn a_book_can_be_produced_and_consumed_line_by_line() {

@@ -1,8 +1,4 @@
-//! The smoke test of the client's transactions, its example, and `milena txn`.
-
-#[allow(dead_code, reason = "the test calls the example's step, not its `main`")]
-#[path = "../../../src/client/client/examples/exactly_once.rs"]
-mod example;
+//! The smoke test of the client's transactions and `milena txn`.
 
 use std::time::Duration;
 
@@ -10,12 +6,11 @@ use milena_client::{
     Client, ClientConfig, Consumer, ConsumerConfig, ProducerRecord, TopicName, Transaction,
     TransactionConfig, TransactionError, TransactionalProducer,
 };
-use milena_host::{Host, HostOptions};
 use milena_types::ErrorCode;
 use serde_json::{Value, json};
 
-use crate::support::PATIENCE;
 use crate::support::session::Session;
+use crate::support::{PATIENCE, host};
 
 #[test]
 fn transactions_are_atomic_and_an_operator_can_abort_them() {
@@ -25,10 +20,7 @@ fn transactions_are_atomic_and_an_operator_can_abort_them() {
         "transaction.state.log.num.partitions=1",
     ];
     let session = Session::with("transactions", &settings.map(|setting| ["--set", setting]).concat());
-    // a failing test must not abort the process, so that its server is stopped
-    let hook = std::panic::take_hook();
-    let host = Host::new(HostOptions::default()).unwrap();
-    std::panic::set_hook(hook);
+    let host = host();
     let runtime = host.runtime();
     let journey = async {
         let client =
@@ -58,7 +50,23 @@ fn read(session: &Session, topic: &str, more: &[&str]) -> String {
     session.succeed(&[&["consume", topic, "--from", "beginning", "--exit"], more].concat(), b"")
 }
 
-/// A dropped transaction is aborted, and the example gets its input again.
+/// Copies some records to `output` in one transaction, in capital letters, and returns their number.
+async fn capitalize(
+    consumer: &mut Consumer,
+    producer: &mut TransactionalProducer,
+    output: &TopicName,
+) -> Result<usize, TransactionError> {
+    let mut transaction = producer.begin().await?;
+    let batch = transaction.consume(consumer).await?;
+    for record in &batch.records {
+        let value = record.value.as_deref().unwrap_or_default().to_ascii_uppercase();
+        transaction.send(ProducerRecord::new(output.clone(), value)).await?;
+    }
+    transaction.commit().await?;
+    Ok(batch.records.len())
+}
+
+/// A dropped transaction is aborted, and the next one gets its input again.
 async fn process(session: &Session, client: &Client, version: i16) {
     let name = &format!("capitals{version}");
     let mut config = TransactionConfig::new(name);
@@ -67,10 +75,7 @@ async fn process(session: &Session, client: &Client, version: i16) {
     let mut consumer = Consumer::new(client, ConsumerConfig::transactional(name));
     consumer.subscribe(["words"]).unwrap();
     let input = open(&mut producer, name).await.consume(&mut consumer).await.unwrap().partition;
-    assert_eq!(
-        example::capitalize(&mut consumer, &mut producer, &TopicName::new(name).unwrap()).await.unwrap(),
-        2
-    );
+    assert_eq!(capitalize(&mut consumer, &mut producer, &TopicName::new(name).unwrap()).await.unwrap(), 2);
     // this one also shows that the commit before it is complete
     let mut partial = open(&mut producer, name).await;
     assert!(partial.send(record(name, &"x".repeat(2_000_000))).await.is_err());

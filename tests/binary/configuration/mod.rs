@@ -1,11 +1,6 @@
 //! Tests of the configuration from files and environments as they are used with Kafka, with the real binary.
 
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
-
-#[path = "configuration/spoilt.rs"]
 mod spoilt;
-mod support;
-#[path = "configuration/variables.rs"]
 mod variables;
 
 use std::fs;
@@ -13,7 +8,7 @@ use std::io::Write;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
-use support::{Scratch, Starting, free_port, milena};
+use crate::support::{Scratch, Starting, free_port, milena};
 
 /// A single broker on a port that the system chooses.
 const ALONE: &str = "process.roles=broker,controller\nnode.id=1\nlisteners=PLAINTEXT://127.0.0.1:0\n";
@@ -177,7 +172,7 @@ fn no_environment_variable_changes_the_directories_of_existing_data() {
     place.starts(&[("KAFKA_LOG_DIRS", "first")]);
     assert!(!place.path("data").exists(), "a new node uses the directory in the variable");
     place.starts(&[]);
-    let before = support::contents(&place.path("data"));
+    let before = crate::support::contents(&place.path("data"));
     for variable in ["KAFKA_LOG_DIRS", "KAFKA_METADATA_LOG_DIR", "KAFKA_CFG_LOG_DIRS"] {
         let said = place.refuses(&[(variable, "second")]);
         assert!(
@@ -191,7 +186,7 @@ fn no_environment_variable_changes_the_directories_of_existing_data() {
         "{said}"
     );
     assert!(!place.path("second").exists());
-    assert_eq!(support::contents(&place.path("data")), before);
+    assert_eq!(crate::support::contents(&place.path("data")), before);
     place.starts(&[("KAFKA_LOG_DIRS", "./data")]);
 }
 

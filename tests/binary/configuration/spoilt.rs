@@ -15,8 +15,8 @@ use milena_config::{
     parse_properties, parse_set, security_keys,
 };
 
+use super::variables::make_certificates;
 use crate::support::{Scratch, milena};
-use crate::variables::make_certificates;
 
 const SEED: u64 = 40;
 

@@ -9,7 +9,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::run;
+use super::run;
 use crate::support::cluster::wait_for;
 use crate::support::{Scratch, Server, Starting, contents, foreign, milena};
 

@@ -1,22 +1,16 @@
 //! Connect with the real binary: a file goes to a topic and into another file, through the child of `milena serve`
 //! and `milena connector`. `tests/connect/` has the comparisons with Kafka Connect and Debezium.
 
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
-
-#[path = "connect/confinement.rs"]
 mod confinement;
-mod support;
-#[path = "connect/validation.rs"]
 mod validation;
 
 use std::fs;
 use std::path::Path;
 
+use crate::support::cluster::wait_for;
+use crate::support::{ANY_PORT, Scratch, Server, milena};
 use serde_json::{Value, json};
-use support::cluster::wait_for;
-use support::{ANY_PORT, Scratch, Server, milena};
 
-#[path = "connect/topic_patterns.rs"]
 mod topic_patterns;
 
 /// Runs a command. Fails with all that it has printed.

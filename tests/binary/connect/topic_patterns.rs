@@ -4,9 +4,9 @@ use std::fs;
 
 use serde_json::{Value, json};
 
+use super::{run, start};
 use crate::support::Scratch;
 use crate::support::cluster::wait_for;
-use crate::{run, start};
 
 #[test]
 fn patterns_select_and_rename_topics_as_in_java() {

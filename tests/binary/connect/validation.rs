@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::run;
+use super::run;
 use crate::support::cluster::wait_for;
 use crate::support::{ANY_PORT, Scratch, Server, free_port};
 

@@ -1,18 +1,14 @@
 //! The Schema Registry with the real binary: the child of `milena serve`, validation in
 //! the broker, and kills. `tests/registry/run` tries the whole API with the official client.
 
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
-
-#[path = "registry/schemas.rs"]
 mod schemas;
-mod support;
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::process::{Command, Stdio};
 
+use crate::support::{ANY_PORT, Scratch, Server, milena};
 use serde_json::{Value, json};
-use support::{ANY_PORT, Scratch, Server, milena};
 
 fn registry_of(server: &mut Server) -> String {
     server.wait_for("registry at ").split_once("http://").expect("it prints a URL").1.to_owned()

@@ -4,7 +4,6 @@ use milena_client::registry::{
     Deserializer, Format, Registry, RegistryError, SchemaId, SchemaSource, Serializer, Version,
 };
 use milena_client::{Client, ClientConfig, Header, Producer, ProducerConfig, ProducerRecord, TopicName};
-use milena_host::{Host, HostOptions};
 use milena_runtime::Runtime;
 use serde::{Deserialize, Serialize};
 
@@ -92,7 +91,7 @@ fn schemas_are_managed_and_their_records_are_written_and_decoded() {
     let settings =
         ["--set=http.listeners=registry://127.0.0.1:0", "--set=group.initial.rebalance.delay.ms=0"];
     let mut session = Session::with("schemas", &settings);
-    let (url, files) = (crate::registry_of(&mut session.server), schema_files());
+    let (url, files) = (super::registry_of(&mut session.server), schema_files());
     let run = |arguments, code, expected| schema(&url, &files, arguments, code, expected);
     run("register size size.json", 0, "version 1 of size and has id 1");
     run("register orders-value v1.avsc", 1, "`Size` is not defined");
@@ -108,7 +107,7 @@ fn schemas_are_managed_and_their_records_are_written_and_decoded() {
     run("show --id 4", 0, "\n  optional int32 n = 1;\n");
 
     session.succeed(&["topic", "create", "orders", "-p", "1"], b"");
-    let host = Host::new(HostOptions::default()).unwrap();
+    let host = crate::support::host();
     host.block_on(write_records(host.runtime(), &session.server.address, &url));
     run("delete orders-value 1", 0, "deleted version 1 of orders-value");
     run("show orders-value 1", 1, "40402");

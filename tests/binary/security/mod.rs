@@ -1,18 +1,14 @@
 //! One secured node from end to end: SASL_SSL with SCRAM and ACLs, through our command line and kcat, and its registry
 //! over https with the same users.
 
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
-
-#[path = "security/stores.rs"]
 mod stores;
-mod support;
 
 use std::fs;
 use std::io::Write;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use support::{Scratch, Starting, foreign, free_port, milena};
+use crate::support::{Scratch, Starting, foreign, free_port, milena};
 
 /// The output of a command that succeeds, or the errors of one that fails.
 fn run(command: &mut Command, folder: &Path, input: &str) -> Result<String, String> {

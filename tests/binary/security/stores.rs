@@ -2,8 +2,8 @@
 
 use std::fs;
 
+use super::{make_certificates, run};
 use crate::support::{Scratch, Starting, free_port, milena};
-use crate::{make_certificates, run};
 
 const KEYTOOL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/data/keytool");
 

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use crate::run;
+use super::run;
 use crate::support::cluster::wait_for;
 use crate::support::{Scratch, Server, Starting, free_port, milena};
 

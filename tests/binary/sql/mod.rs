@@ -1,28 +1,19 @@
 //! SQL with the real binary: a query on a plain topic, and a persistent query that continues after a restart.
 //! The language is tested in `src/sql/sql/cases`; `tests/sql/` has the longer proofs.
 
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
-
-#[path = "sql/creators.rs"]
 mod creators;
-#[path = "sql/statements.rs"]
 mod statements;
-mod support;
-#[path = "sql/text_files.rs"]
 mod text_files;
-#[path = "sql/time_limits.rs"]
 mod time_limits;
 
-#[path = "sql/persistent.rs"]
 mod persistent;
-#[path = "sql/test_files.rs"]
 mod test_files;
 
 use std::io::Write;
 use std::process::Stdio;
 
-use support::cluster::wait_for;
-use support::{ANY_PORT, Scratch, Server, milena};
+use crate::support::cluster::wait_for;
+use crate::support::{ANY_PORT, Scratch, Server, milena};
 
 /// The standard output, or else the standard error.
 fn run(arguments: &[&str], input: &str) -> Result<String, String> {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::fs;
 
-use crate::run;
+use super::run;
 use crate::support::cluster::wait_for;
 use crate::support::{ANY_PORT, Scratch, Server, Starting, free_port, milena};
 

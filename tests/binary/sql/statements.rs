@@ -8,7 +8,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::Duration;
 
-use crate::run;
+use super::run;
 use crate::support::cluster::wait_for;
 use crate::support::{ANY_PORT, Scratch, Server, milena};
 

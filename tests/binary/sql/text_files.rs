@@ -3,8 +3,8 @@
 use std::fs::File;
 use std::process::{Command, Output};
 
+use super::time_limits::{SqlNode, reply};
 use crate::support::{Scratch, milena};
-use crate::time_limits::{SqlNode, reply};
 
 /// The same text in the forms that must all give the same result.
 fn saved_forms(text: &str) -> Vec<(&'static str, Vec<u8>)> {
@@ -87,7 +87,7 @@ fn the_server_reads_requests_and_statements_in_every_form() {
         assert!(reply.contains(r#""@type":"streams""#), "{form}: {reply}");
     }
 
-    let refusal = crate::run(&["sql", "-s", &sql.url], "SHOW STREAMS; DROP STREAM “s”;").unwrap_err();
+    let refusal = super::run(&["sql", "-s", &sql.url], "SHOW STREAMS; DROP STREAM “s”;").unwrap_err();
     assert!(refusal.contains("line 1:27: The curly quote “ is not part of SQL"), "{refusal}");
 }
 

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::json;
 
-use crate::run;
+use super::run;
 use crate::support::{ANY_PORT, Scratch, Server};
 
 /// After this long without a byte, a reply counts as missing.

@@ -1,17 +1,13 @@
 //! Data that earlier releases stored must open whole. Each folder in `tests/data/stored` is named after the commit that
 //! wrote it, and holds archives of nodes, with what clients read from them.
 
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
-
-#[path = "stored_data/platform.rs"]
 mod platform;
-mod support;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use support::{ANY_PORT, Scratch, Server, foreign, milena};
+use crate::support::{ANY_PORT, Scratch, Server, foreign, milena};
 
 /// The folders that have the given archive.
 fn releases(archive: &str) -> Vec<PathBuf> {

@@ -8,13 +8,12 @@ use std::net::TcpStream;
 use std::path::Path;
 
 use milena_client::{Client, ClientConfig};
-use milena_host::{Host, HostOptions};
 use milena_wire::messages::describe_client_quotas_request::DescribeClientQuotasRequest;
 use serde_json::{Value, json};
 
+use super::{output, releases, unpack};
 use crate::support::cluster::wait_for;
 use crate::support::{Scratch, Server, Starting, foreign, free_port, milena};
-use crate::{output, releases, unpack};
 
 #[test]
 fn groups_transactions_users_schemas_connectors_and_queries_open_whole_and_go_on() {
@@ -235,7 +234,7 @@ impl Node {
     }
 
     fn with_client<T>(&self, call: impl AsyncFnOnce(Client) -> T) -> T {
-        let host = Host::new(HostOptions::default()).unwrap();
+        let host = crate::support::host();
         let client = Client::new(&host.runtime(), vec![self.plain.parse().unwrap()], ClientConfig::default());
         host.block_on(call(client))
     }

@@ -1,23 +1,19 @@
 //! Tests of every supported API at every advertised version over a real socket: the answers must have no
 //! error and the expected content.
 
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
-
 mod admin;
 mod cluster;
 mod groups;
 mod sessions;
 mod streams;
-#[path = "../../support/mod.rs"]
-mod support;
 mod topics;
 mod transactions;
 
 use std::time::Instant;
 
+use crate::support::{ANY_PORT, PATIENCE, Scratch, Server};
 use bytes::Bytes;
 use milena_batch::{BatchBuilder, Compression};
-use milena_host::{Host, HostOptions};
 use milena_rpc::RpcClient;
 use milena_runtime::Runtime;
 use milena_types::{ErrorCode, Timestamp, TopicId};
@@ -43,7 +39,6 @@ use milena_wire::messages::metadata_response::MetadataResponse;
 use milena_wire::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use milena_wire::messages::produce_response::PartitionProduceResponse;
 use milena_wire::{ApiKey, Records, Str};
-use support::{ANY_PORT, PATIENCE, Scratch, Server};
 
 const TOPIC: &str = "letters";
 /// The timeout of a request.
@@ -61,7 +56,7 @@ fn with_settings<F: Future<Output = ()>>(name: &str, more: &[&str], test: impl F
     let few = ["--set", "offsets.topic.num.partitions=3", "--set", "transaction.state.log.num.partitions=3"];
     let server = Server::start(data.path(), ANY_PORT, &[&few[..], more].concat());
     let port = server.address.rsplit(':').next().and_then(|port| port.parse().ok()).expect("it has a port");
-    let host = Host::new(HostOptions::default()).expect("a runtime can be made");
+    let host = crate::support::host();
     let runtime = host.runtime();
     host.block_on(async { test(runtime, port).await });
     assert!(server.stop().success());

@@ -29,7 +29,7 @@ const SECTIONS: &[Section] = &[
     Section {
         name: "kcat",
         shows: "kcat writes and reads a book with every codec, and while the node is killed, with and without idempotence",
-        command: &["cargo", "test", "--release", "-p", "milena", "--test", "kcat"],
+        command: &["cargo", "test", "--release", "-p", "milena", "--test", "binary", "kcat::"],
     },
     Section {
         name: "compose",
@@ -377,8 +377,7 @@ const SECTIONS: &[Section] = &[
             "--release",
             "-p",
             "milena",
-            "--test",
-            "kafka_directories",
+            "--test", "beside_kafka", "directories::",
             "--",
             "--test-threads=1",
         ],
@@ -386,12 +385,12 @@ const SECTIONS: &[Section] = &[
     Section {
         name: "kafka-quorum",
         shows: "a quorum of two Apache Kafka 4.3.1 voters and one Milena voter survives the loss of each kind of active controller",
-        command: &["cargo", "test", "--release", "-p", "milena", "--test", "kafka_quorum"],
+        command: &["cargo", "test", "--release", "-p", "milena", "--test", "beside_kafka", "quorum::"],
     },
     Section {
         name: "siege",
         shows: "three nodes under load from Java's clients and librdkafka's are killed, frozen and cut off in 45 rounds: no record is missing, duplicated or out of order, and all replicas are equal",
-        command: &["cargo", "test", "--release", "-p", "milena", "--test", "siege"],
+        command: &["cargo", "test", "--release", "-p", "milena", "--test", "beside_kafka", "siege::"],
     },
     Section {
         name: "kafka-replication",
@@ -402,8 +401,7 @@ const SECTIONS: &[Section] = &[
             "--release",
             "-p",
             "milena",
-            "--test",
-            "kafka_replication",
+            "--test", "beside_kafka", "replication::",
             "--",
             "--test-threads=1",
         ],
@@ -411,7 +409,7 @@ const SECTIONS: &[Section] = &[
     Section {
         name: "kafka-takeover",
         shows: "a node that kafka-storage formatted is run by Milena, by Apache Kafka 4.3.1 and by Milena again, and keeps its data; kafka-metadata-shell reads its metadata log",
-        command: &["cargo", "test", "--release", "-p", "milena", "--test", "kafka_takeover"],
+        command: &["cargo", "test", "--release", "-p", "milena", "--test", "beside_kafka", "takeover::"],
     },
     Section {
         name: "security-takeover",
@@ -426,7 +424,7 @@ const SECTIONS: &[Section] = &[
     Section {
         name: "kafka-tools",
         shows: "the tools of Apache Kafka 4.3.1 move partitions, elect leaders, and show log directories and the quorum",
-        command: &["cargo", "test", "--release", "-p", "milena", "--test", "kafka_tools"],
+        command: &["cargo", "test", "--release", "-p", "milena", "--test", "beside_kafka", "tools::"],
     },
     Section {
         name: "codec-speed",

@@ -1,0 +1,23 @@
+//! Tests of the real binary as a process. They are one program, because each program links the product.
+
+#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
+
+mod cluster;
+mod command_line;
+mod configuration;
+mod connect;
+mod directories;
+mod group_command;
+mod groups;
+mod kcat;
+mod listeners;
+mod registry;
+mod replication;
+mod security;
+mod serve;
+mod sql;
+mod stored_data;
+mod stored_settings;
+#[path = "../support/mod.rs"]
+mod support;
+mod versions;
