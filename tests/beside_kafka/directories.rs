@@ -7,13 +7,14 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::support::kafka::{Kafka, tool};
-use crate::support::{ANY_PORT, Scratch, Server};
 use bytes::Bytes;
 use milena_batch::{Batch, BatchBuilder, Compression, EndMarker, Header, Limits};
 use milena_log::{Committer, Log, LogConfig, RecoveryPoints, RecoveryReport};
 use milena_runtime::{Disk, Lane, Runtime};
 use milena_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp, Uuid};
+
+use crate::support::kafka::{Kafka, tool};
+use crate::support::{ANY_PORT, Scratch, Server};
 
 const CODECS: [Compression; 5] =
     [Compression::None, Compression::Gzip, Compression::Snappy, Compression::Lz4, Compression::Zstd];

@@ -3,11 +3,12 @@
 //! both controllers, through both kinds of brokers. Needs Java and Maven, so it is not part of the default
 //! tests: `cargo xtask qualify kafka-quorum`, or `cargo test -p milena --test beside_kafka quorum::`.
 
+use milena_wire::Str;
+use milena_wire::messages::describe_quorum_request::{DescribeQuorumRequest, PartitionData, TopicData};
+
 use crate::support::cluster::{random_id, wait_for};
 use crate::support::kafka::tool;
 use crate::support::mixed::Mixed;
-use milena_wire::Str;
-use milena_wire::messages::describe_quorum_request::{DescribeQuorumRequest, PartitionData, TopicData};
 
 /// The index of our node. The other nodes are Kafka's.
 const OURS: usize = 2;

@@ -9,11 +9,12 @@ use std::io::Write;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
+use serde_json::Value;
+
 use crate::support::cluster::{random_id, wait_for};
 use crate::support::metadata_log::store;
 use crate::support::mixed::Mixed;
 use crate::support::{foreign, milena};
-use serde_json::Value;
 
 const CONTROLLER: usize = 0;
 const KAFKA: usize = 1;

@@ -13,12 +13,13 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
+use serde_json::Value;
+
 use crate::support::cluster::{random_id, wait_for};
 use crate::support::foreign;
 use crate::support::kafka::{self, script};
 use crate::support::mixed::Mixed;
 use crate::support::namespaces::Namespaces;
-use serde_json::Value;
 
 const TOPIC: &str = "besieged";
 /// Each partition has its own producer and consumer, alternating between librdkafka and Java.

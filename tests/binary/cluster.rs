@@ -3,14 +3,15 @@
 
 use std::fs;
 
-use crate::support::cluster::{Cluster, random_id, wait_for};
-use crate::support::{Scratch, Server, Starting, contents, milena};
 use milena_types::Uuid;
 use milena_wire::Str;
 use milena_wire::messages::api_versions_request::ApiVersionsRequest;
 use milena_wire::messages::describe_cluster_request::DescribeClusterRequest;
 use milena_wire::messages::describe_configs_request::{DescribeConfigsRequest, DescribeConfigsResource};
 use milena_wire::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
+
+use crate::support::cluster::{Cluster, random_id, wait_for};
+use crate::support::{Scratch, Server, Starting, contents, milena};
 
 const COMBINED: &str = "broker,controller";
 /// Formats a controller that joins an existing quorum.

@@ -3,13 +3,14 @@
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use crate::support::session::Session;
-use crate::support::{PATIENCE, milena};
 use milena_client::{
     Client, ClientConfig, CommittedOffset, InternalTopic, Offset, PartitionIndex, StreamsMember,
     StreamsMemberConfig, Subtopology, Tasks, TopicName, TopicPartition,
 };
 use serde_json::Value;
+
+use crate::support::session::Session;
+use crate::support::{PATIENCE, milena};
 
 /// A server with the topic `orders`, whose partitions have 10, 20 and 30 records.
 fn session(name: &str) -> Session {

@@ -1,7 +1,6 @@
 //! Tests with kcat (librdkafka): a book is written and read back with every codec, and while the broker is
 //! killed. kcat must be able to read everything that the broker accepts.
 
-
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{Read, Write};
@@ -11,10 +10,11 @@ use std::process::{Command, Output, Stdio};
 use std::thread;
 use std::time::Duration;
 
-use crate::support::{ANY_PORT, PATIENCE, Scratch, Server, book, foreign, free_port, milena};
 use milena_batch::{BatchBuilder, Compression, EndMarker, compress};
 use milena_samples::payloads as shapes;
 use milena_types::{ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
+
+use crate::support::{ANY_PORT, PATIENCE, Scratch, Server, book, foreign, free_port, milena};
 
 fn kcat(address: &str, arguments: &[&str]) -> Command {
     let mut command = foreign("kcat", "kcat");

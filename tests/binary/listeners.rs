@@ -5,12 +5,13 @@ use std::fs;
 use std::io::ErrorKind;
 use std::net::TcpListener;
 
-use crate::support::cluster::{Cluster, free_ports, random_id, wait_for};
-use crate::support::{Scratch, Server, host, milena};
 use milena_host::Host;
 use milena_rpc::RpcClient;
 use milena_wire::messages::describe_cluster_request::DescribeClusterRequest;
 use milena_wire::messages::metadata_request::MetadataRequest;
+
+use crate::support::cluster::{Cluster, free_ports, random_id, wait_for};
+use crate::support::{Scratch, Server, host, milena};
 
 const TOPIC: &str = "by-any-listener";
 

@@ -7,9 +7,10 @@ mod validation;
 use std::fs;
 use std::path::Path;
 
+use serde_json::{Value, json};
+
 use crate::support::cluster::wait_for;
 use crate::support::{ANY_PORT, Scratch, Server, milena};
-use serde_json::{Value, json};
 
 mod topic_patterns;
 

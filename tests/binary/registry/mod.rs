@@ -7,8 +7,9 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::process::{Command, Stdio};
 
-use crate::support::{ANY_PORT, Scratch, Server, milena};
 use serde_json::{Value, json};
+
+use crate::support::{ANY_PORT, Scratch, Server, milena};
 
 fn registry_of(server: &mut Server) -> String {
     server.wait_for("registry at ").split_once("http://").expect("it prints a URL").1.to_owned()

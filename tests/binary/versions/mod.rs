@@ -11,7 +11,6 @@ mod transactions;
 
 use std::time::Instant;
 
-use crate::support::{ANY_PORT, PATIENCE, Scratch, Server};
 use bytes::Bytes;
 use milena_batch::{BatchBuilder, Compression};
 use milena_rpc::RpcClient;
@@ -39,6 +38,8 @@ use milena_wire::messages::metadata_response::MetadataResponse;
 use milena_wire::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use milena_wire::messages::produce_response::PartitionProduceResponse;
 use milena_wire::{ApiKey, Records, Str};
+
+use crate::support::{ANY_PORT, PATIENCE, Scratch, Server};
 
 const TOPIC: &str = "letters";
 /// The timeout of a request.
