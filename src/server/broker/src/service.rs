@@ -115,11 +115,12 @@ impl BrokerService {
             // open to every client
             ApiKey::ApiVersions => handler::api_versions::handle(broker, SERVED, request).await.into(),
             ApiKey::SaslHandshake | ApiKey::SaslAuthenticate => handler::sasl::handle(request).await.into(),
-            _ => self.answer_other(access, request).await.into(),
+            // Boxed, so that the future of a Produce or Fetch is not as large as that of the largest handler.
+            _ => Box::pin(self.answer_other(access, request)).await.into(),
         }
     }
 
-    /// Answers requests about topics, transactions and the cluster.
+    /// Answers the requests that carry no records and need a login.
     async fn answer_other(&self, access: &Access, request: Request) -> ReplyFuture {
         let broker = &self.0;
         match request.key {
@@ -170,14 +171,7 @@ impl BrokerService {
             | ApiKey::DescribeDelegationToken => {
                 admin::delegation_tokens::handle(broker, access, request).await
             }
-            _ => self.answer_member(access, request).await,
-        }
-    }
 
-    /// Answers requests of groups and their members.
-    async fn answer_member(&self, access: &Access, request: Request) -> ReplyFuture {
-        let broker = &self.0;
-        match request.key {
             ApiKey::JoinGroup => groups::join_group::handle(broker, access, request).await,
             ApiKey::SyncGroup => groups::sync_group::handle(broker, access, request).await,
             ApiKey::Heartbeat => groups::heartbeat::handle(broker, access, request).await,
@@ -200,14 +194,8 @@ impl BrokerService {
             }
             ApiKey::DescribeGroups => groups::describe_groups::handle(broker, access, request).await,
             ApiKey::DeleteGroups => groups::delete_groups::handle(broker, access, request).await,
-            _ => self.forward(request).await,
-        }
-    }
 
-    /// Forwards requests with the client's identity to the controller, which authorizes them.
-    async fn forward(&self, request: Request) -> ReplyFuture {
-        let broker = &self.0;
-        match request.key {
+            // These go with the client's identity to the controller, which authorizes them.
             ApiKey::CreateTopics => admin::create_topics::handle(broker, request).await,
             ApiKey::DeleteTopics => admin::delete_topics::handle(broker, request).await,
             ApiKey::CreatePartitions => admin::create_partitions::handle(broker, request).await,
