@@ -14,6 +14,8 @@ use std::sync::Arc;
 
 use milena_connect_api::{Config, Error, Plugin, Problem, Validator, Value};
 use postgres_protocol::escape::escape_identifier;
+#[doc(hidden)]
+pub use source::decode_untrusted;
 
 /// The source and the two sinks.
 pub fn plugins() -> Vec<Plugin> {

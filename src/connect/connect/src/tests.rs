@@ -27,17 +27,17 @@ impl ConfigSources for Environment {
     }
 }
 
-fn worker(text: &str) -> Result<WorkerConfig, StartError> {
+pub(crate) fn worker(text: &str) -> Result<WorkerConfig, StartError> {
     let class = "org.apache.kafka.common.config.provider.EnvVarConfigProvider";
     let text = format!("config.providers=env\nconfig.providers.env.class={class}\n{text}");
     WorkerConfig::with_sources(parse_properties(&text, "f").unwrap(), Arc::new(Environment))
 }
 
-fn config(text: &str) -> Config {
+pub(crate) fn config(text: &str) -> Config {
     parse_properties(text, "f").unwrap().into_iter().map(|setting| (setting.key, setting.value)).collect()
 }
 
-fn plugins() -> Plugins {
+pub(crate) fn plugins() -> Plugins {
     let source = Open::Source(|_| Box::pin(async { Err(Error::Fatal(String::new())) }));
     let sink = Open::Sink(|_| Box::pin(async { Err(Error::Fatal(String::new())) }));
     let keys = vec![Key::optional("port", KeyType::Int, "")];
@@ -56,7 +56,7 @@ fn problems(worker_text: &str, text: &str) -> (Vec<String>, String) {
     found.into_iter().map(|problem| (problem.key, problem.message)).unzip()
 }
 
-fn replay<S: State>(entries: impl IntoIterator<Item = Entry>) -> S {
+pub(crate) fn replay<S: State>(entries: impl IntoIterator<Item = Entry>) -> S {
     let mut state = S::default();
     for (offset, (key, value)) in (0..).zip(entries) {
         state.apply(offset, str::from_utf8(&key).unwrap(), value);

@@ -136,6 +136,6 @@ impl Service for Registry {
     }
 }
 
-fn error_body(code: u16, message: &str) -> bytes::Bytes {
+pub(crate) fn error_body(code: u16, message: &str) -> bytes::Bytes {
     to_json(&json!({ "error_code": code, "message": message }))
 }

@@ -17,6 +17,7 @@ use crate::error::{Code, Result};
 use crate::keys::Keys;
 use crate::machine::Core;
 use crate::schemas::Schemas;
+use crate::service::error_body;
 
 const SCHEMAS: &str = include_str!("../tests/schemas.txt");
 const KEYS: &str = include_str!("../tests/keys.txt");
@@ -39,12 +40,17 @@ impl<C: Core + Default> World<C> {
             "TOPIC" => return Ok(self.append(entry).into()),
             _ => {}
         }
+        let reply = self.reply_to(method, target, body)?;
+        Ok(serde_json::from_slice(&reply.unwrap_or_default()).unwrap_or_default())
+    }
+
+    fn reply_to(&mut self, method: &str, target: &str, body: Bytes) -> Result<Option<Bytes>> {
         let decision =
             self.core.decide(&Call::new(method.parse().unwrap_or_default(), target, body, NOW)?)?;
         for record in decision.records {
-            assert!(self.append(record), "a record of {request} is skipped");
+            assert!(self.append(record), "a record of {method} {target} is skipped");
         }
-        Ok(serde_json::from_slice(&decision.reply.unwrap_or_default()).unwrap_or_default())
+        Ok(decision.reply)
     }
 
     fn append(&mut self, entry: Entry) -> bool {
@@ -116,6 +122,38 @@ fn conversations_about_schemas() {
 #[test]
 fn conversations_about_keys() {
     play::<Keys>(KEYS);
+}
+
+/// Each request of the first paragraph with its whole answer. The conversations name only the fields that matter.
+fn transcript<C: Core + Default>(text: &str) -> String {
+    let mut world = World::<C>::default();
+    let mut transcript = String::new();
+    for (request, _) in steps(text.split("\n\n").next().unwrap()) {
+        let (method, rest) = request.split_once(' ').unwrap();
+        if method == "WROTE" {
+            continue;
+        }
+
+        let (target, body) = rest.split_once(' ').unwrap_or((rest, ""));
+        let (status, answer) = match world.reply_to(method, target, body.to_owned().into()) {
+            Ok(Some(reply)) => (200, reply),
+            Ok(None) => (204, Bytes::new()),
+            Err(error) => (error.code.status(), error_body(error.code as u16, &error.message)),
+        };
+        let answer = format!("{status} {}", String::from_utf8_lossy(&answer));
+        transcript += &format!("{request}\n{}\n\n", answer.trim_end());
+    }
+    transcript
+}
+
+#[test]
+fn whole_answers_about_schemas() {
+    insta::assert_snapshot!(transcript::<Schemas>(SCHEMAS));
+}
+
+#[test]
+fn whole_answers_about_keys() {
+    insta::assert_snapshot!(transcript::<Keys>(KEYS));
 }
 
 #[test]

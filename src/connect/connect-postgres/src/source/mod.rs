@@ -4,6 +4,7 @@ mod catalog;
 mod changes;
 mod envelope;
 mod events;
+mod fuzz;
 mod history;
 mod keys;
 mod names;
@@ -27,6 +28,7 @@ mod validate;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub use fuzz::decode_untrusted;
 use milena_connect_api::{
     Batch, BoxFuture, Context, Error, Offsets, Open, Plugin, Result, Source, SourceOffset,
 };

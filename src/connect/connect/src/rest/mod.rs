@@ -5,6 +5,8 @@ mod offsets;
 mod plugins;
 mod rules;
 mod status;
+#[cfg(test)]
+mod tests;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -11,6 +11,8 @@ mod queries;
 mod rest;
 mod results;
 mod statements;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};

@@ -92,7 +92,7 @@ impl Server {
     }
 
     /// A statement that only shows something. `catalogue` is the part that the user may see.
-    async fn inspect(
+    pub(super) async fn inspect(
         &self,
         parsed: &Parsed,
         catalogue: &Catalogue,

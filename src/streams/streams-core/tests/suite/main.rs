@@ -1,6 +1,7 @@
 //! The tests of the crate, in one executable.
 
 mod arbitrary;
+mod descriptions;
 mod errors;
 mod golden;
 mod large;

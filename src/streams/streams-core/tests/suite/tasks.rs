@@ -1,4 +1,4 @@
-//! What the runtime relies on: partitions of outputs, the cache, progress, views and the description.
+//! What the runtime relies on: partitions of outputs, the cache, progress and views.
 
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
@@ -204,25 +204,4 @@ fn old_windows_leave_their_stores_also_when_restored() {
             ["w", "closed", "s", "j-this-join-store"].map(|name| entries(driver.store(name).unwrap()));
         assert!(sizes.iter().all(|size| (1..=4).contains(size)), "{sizes:?}");
     }
-}
-
-#[test]
-fn the_description_lists_operators_stores_and_topics() {
-    let topology = topology(|b| {
-        b.global_table("g", Serde::string(), Serde::string(), "all");
-        stream(b, "a").group_by(|_, value| value.clone()).count("n");
-    });
-    let expected = "Sub-topology: 0
-  Source: KSTREAM-SOURCE-0000000002 (topic: a)
-    --> KSTREAM-KEY-SELECT-0000000003
-  Processor: KSTREAM-KEY-SELECT-0000000003 (stores: [])
-    --> KSTREAM-SINK-0000000005
-  Sink: KSTREAM-SINK-0000000005 (topic: app-n-repartition)
-Sub-topology: 1
-  Source: KSTREAM-SOURCE-0000000007 (topic: app-n-repartition)
-    --> KSTREAM-AGGREGATE-0000000004
-  Processor: KSTREAM-AGGREGATE-0000000004 (stores: [n])
-Global store: all (topic: g)
-";
-    assert_eq!(topology.describe(), expected);
 }
