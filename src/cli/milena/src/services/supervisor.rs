@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use milena_access::open_address;
 use milena_config::{Endpoint, HttpConfig, ServerConfig, Settings};
+use milena_machine::exponential_backoff;
 use milena_node::Node;
 use milena_node::services::{self, ServiceListeners};
 use milena_runtime::Runtime;
@@ -97,7 +98,8 @@ struct Companion {
     process: Option<Child>,
     /// When it was started, or may be started again.
     start: Instant,
-    backoff: Duration,
+    /// How often in a row it has ended soon after its start.
+    failures: u32,
     /// Whether it was asked to stop, so that it starts with what it is told now.
     is_restarting: bool,
 }
@@ -141,7 +143,7 @@ impl Companions {
                 told,
                 process: None,
                 start,
-                backoff: BACKOFF_MIN,
+                failures: 0,
                 is_restarting: false,
             });
             companions.binary =
@@ -268,10 +270,13 @@ impl Companion {
             return;
         }
         if now.since(self.start) > BACKOFF_MAX {
-            self.backoff = BACKOFF_MIN;
+            self.failures = 0;
         }
-        tracing::error!("{} ended ({reason}); it starts again in {:?}", self.service.title, self.backoff);
-        (self.start, self.backoff) = (now.after(self.backoff), (self.backoff * 2).min(BACKOFF_MAX));
+
+        let backoff = exponential_backoff(BACKOFF_MIN, BACKOFF_MAX, self.failures);
+        tracing::error!("{} ended ({reason}); it starts again in {backoff:?}", self.service.title);
+        self.start = now.after(backoff);
+        self.failures = self.failures.saturating_add(1);
     }
 
     fn kill(&mut self) {
