@@ -60,7 +60,7 @@ mod fetch;
 mod groups;
 mod metadata;
 mod producer;
-#[cfg(feature = "registry")]
+#[cfg(feature = "registry-client")]
 pub mod registry;
 #[doc(hidden)]
 pub mod state_topic;
