@@ -1,5 +1,8 @@
 //! Answers each request: finds the group, lets it decide, and builds the response.
 
+mod consumer;
+mod streams;
+
 use std::collections::BTreeMap;
 
 use milena_machine::Now;

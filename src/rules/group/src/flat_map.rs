@@ -1,5 +1,6 @@
 //! A map in a sorted vector. Most groups have few members and partitions, for which the nodes of a `BTreeMap`
-//! would be mostly empty.
+//! would be mostly empty. The crate `litemap` keeps the same order, but its vector starts with room for four
+//! entries, doubles, and never shrinks. This one has at most a quarter to spare while it grows.
 
 /// Room for further entries, as a fraction of the length: less than `Vec` reserves, since most maps stop
 /// growing.

@@ -28,7 +28,7 @@ use milena_wire::{Record as _, Str};
 use crate::classic::{NEVER, Subscriptions};
 use crate::decision::Decision;
 use crate::flat_map::FlatMap;
-use crate::typed::{CommitKind, GroupType, Membership};
+use crate::membership::{CommitKind, GroupType, Membership};
 
 /// What a record says about a group. In this order, Kafka accepts their tombstones.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -1,5 +1,7 @@
 //! A group of any type with its offsets.
 
+mod heartbeat;
+
 use milena_types::{ErrorCode, Instant, ProducerId};
 use milena_wire::Str;
 use milena_wire::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
@@ -7,8 +9,10 @@ use milena_wire::messages::list_groups_response::ListedGroup;
 
 use crate::classic::{Classic, Join, NEVER, Phase, join_error};
 use crate::decision::Decision;
-use crate::offsets::{Offsets, group_tombstone};
-use crate::typed::{GroupType, Membership, Typed};
+use crate::offsets::Offsets;
+use crate::classic::group_tombstone;
+use crate::membership::{GroupType, Membership};
+use crate::typed::Typed;
 
 /// A group. Clients that only commit offsets have one without members.
 #[derive(Clone, Debug)]

@@ -12,13 +12,11 @@ use milena_wire::Str;
 use crate::classic::NEVER;
 use crate::decision::{Decision, GroupsOutcome, Token};
 use crate::group::Group;
+use crate::offsets::EXPIRED_RECORDS_MAX;
 use crate::{Cluster, FixedCluster, Record, Reply, Request, Settings};
 
 /// The most groups whose deadlines, or whose offsets, are checked at once. Requests are served in between.
 const CHECKED_GROUPS_MAX: usize = 1000;
-
-/// The most records of one check of expired offsets.
-pub(crate) const EXPIRED_RECORDS_MAX: usize = 10_000;
 
 /// How much of [`Groups::group_bytes`] requests may use up: about 60,000 groups with ids of usual length. A log with
 /// more groups is loaded whole.

@@ -6,6 +6,7 @@
 //!
 //! Requests and replies are Kafka's own messages. The shell resolves topic ids and checks that topics exist.
 
+mod membership;
 mod answer;
 mod apply;
 mod classic;
@@ -31,6 +32,5 @@ pub use cluster::{Client, Cluster, FixedCluster, TopicInfo};
 pub use decision::{GroupsOutcome, Token};
 pub use groups::Groups;
 pub use record::{Record, Transaction};
-pub use request::{Caller, Reply, Request};
+pub use request::{Caller, Reply, Request, StreamsHeartbeatReply};
 pub use settings::Settings;
-pub use streams::StreamsHeartbeatReply;

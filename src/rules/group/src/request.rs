@@ -2,6 +2,8 @@
 
 use milena_types::{TopicId, TopicName};
 use milena_wire::Str;
+use milena_wire::messages::create_topics_request::CreatableTopic;
+use milena_wire::messages::streams_group_heartbeat_response::StreamsGroupHeartbeatResponse;
 use milena_wire::messages::consumer_group_describe_response::DescribedGroup as DescribedConsumerGroup;
 use milena_wire::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
 use milena_wire::messages::consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse;
@@ -27,7 +29,6 @@ use milena_wire::messages::sync_group_request::SyncGroupRequest;
 use milena_wire::messages::sync_group_response::SyncGroupResponse;
 
 use crate::record::Transaction;
-use crate::streams::StreamsHeartbeatReply;
 
 /// The client that sent a request.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -171,4 +172,13 @@ pub enum Reply {
     EndTransaction,
     /// To [`Request::TopicsDeleted`].
     TopicsDeleted,
+}
+
+/// The reply to a heartbeat of a streams group.
+#[derive(Clone, Default, PartialEq, Debug)]
+pub struct StreamsHeartbeatReply {
+    /// For the member.
+    pub response: StreamsGroupHeartbeatResponse,
+    /// The internal topics of the topology that the shell must create.
+    pub missing_topics: Vec<CreatableTopic>,
 }

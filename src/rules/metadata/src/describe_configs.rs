@@ -14,7 +14,7 @@ use milena_wire::messages::describe_configs_response::{
     DescribeConfigsResourceResult, DescribeConfigsResponse, DescribeConfigsResult, DescribeConfigsSynonym,
 };
 
-use crate::decide::check_topic_name;
+use crate::topic_name::check_topic_name;
 use crate::image::{ConfigResource, Image};
 
 /// A request gets at most this many answers per resource, each for another selection of keys.

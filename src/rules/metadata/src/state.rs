@@ -16,6 +16,7 @@ use crate::features::ELIGIBLE_LEADER_REPLICAS;
 use crate::image::Image;
 use crate::mutation_quota::MutationQuota;
 use crate::permissions::check_api;
+use crate::quorum::Quorum;
 use crate::requester::Requester;
 use crate::requests::{Reply, Request};
 use crate::sessions::Sessions;
@@ -44,20 +45,6 @@ pub struct RequestInput {
     pub entropy: Vec<u64>,
     /// The metadata quorum, for requests about features and controllers.
     pub quorum: Option<Quorum>,
-}
-
-/// The state of the metadata quorum, which is not in the image.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Quorum {
-    /// The level of `kraft.version`.
-    pub kraft_version: i16,
-    /// Voters that prevent a higher level: the leader does not know their directory ids, or they do not
-    /// support it.
-    pub unready: Vec<NodeId>,
-    /// The active controller.
-    pub own: NodeId,
-    /// The other voters.
-    pub others: Vec<NodeId>,
 }
 
 /// The active controller.

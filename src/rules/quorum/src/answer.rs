@@ -5,6 +5,7 @@
 use milena_probe::{always, reachable};
 use milena_types::{ErrorCode, Instant, NodeId, Offset};
 
+use crate::waiting::{Held, Parked};
 use crate::role::Role;
 use crate::{Action, Body, ElectionState, Endpoint, LogEnd, Quorum, ReplicaKey, Response};
 
@@ -12,24 +13,6 @@ use crate::{Action, Body, ElectionState, Endpoint, LogEnd, Quorum, ReplicaKey, R
 /// one request at a time, so a working quorum never reaches it. A peer whose request is dropped sends it
 /// again.
 const WAITING_MAX: usize = 1024;
-
-/// An answer that waits until an election state is durable.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Held {
-    needs: ElectionState,
-    token: u64,
-    response: Response,
-}
-
-/// A fetch that waits for new records or a higher high watermark.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Parked {
-    pub(crate) token: u64,
-    pub(crate) replica: ReplicaKey,
-    pub(crate) log: LogEnd,
-    pub(crate) high_watermark: Option<Offset>,
-    pub(crate) until: Instant,
-}
 
 impl Quorum {
     /// Answers the request `token` as soon as the state that the answer reports is durable.

@@ -7,33 +7,10 @@ use milena_probe::{always, reachable};
 use milena_types::{ErrorCode, Instant, LeaderEpoch, NodeId, Offset};
 
 use crate::message::{Change, ChangeVotersRequest};
+use crate::waiting::VoterChange;
 use crate::role::{Leader, Role};
 use crate::state::Pending;
 use crate::{Action, Body, ControlRecord, Quorum, ReplicaKey, Voter, VoterSet, Voters, VotersOrigin};
-
-/// A change of the voter set whose record was handed to the shell.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct VoterChange {
-    /// The request to answer; `None` once it is answered.
-    token: Option<u64>,
-    /// The new voter set.
-    next: Voters,
-    /// The offset of its record, once appended.
-    at: Option<Offset>,
-    /// When the request is answered with a timeout. The change may still be committed later.
-    pub(crate) until: Instant,
-    answers_at_once: bool,
-    /// Whether every voter must have the record before the request is answered, instead of a majority.
-    pub(crate) needs_all_voters: bool,
-}
-
-impl VoterChange {
-    /// `next` takes effect when its record is appended. Request `token` is answered with a timeout at
-    /// `until`, or before the commit when `answers_at_once` is set.
-    pub(crate) fn new(token: u64, next: Voters, until: Instant, answers_at_once: bool) -> VoterChange {
-        VoterChange { token: Some(token), next, at: None, until, answers_at_once, needs_all_voters: false }
-    }
-}
 
 impl Quorum {
     pub(crate) fn on_change_voters(

@@ -5,7 +5,22 @@ use std::collections::BTreeMap;
 use milena_probe::always;
 use milena_types::{LeaderEpoch, Offset};
 
-use crate::LogEnd;
+/// The end of a log. After recovery, everything below it is durable.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct LogEnd {
+    /// The log end offset.
+    pub end: Offset,
+    /// The epoch of the last batch; 0 for an empty log.
+    pub epoch: LeaderEpoch,
+}
+
+impl LogEnd {
+    /// Whether a log that ends here has every record that a log ending at `other` can have committed: the
+    /// higher last epoch wins, then the longer log (Raft §5.4.1).
+    pub(crate) fn is_up_to_date_with(self, other: LogEnd) -> bool {
+        (self.epoch, self.end) >= (other.epoch, other.end)
+    }
+}
 
 /// The first offset of each epoch that has records in the log.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

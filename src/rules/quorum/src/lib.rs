@@ -17,6 +17,8 @@
 //! crate must never read a clock, draw a random number or do I/O: events carry the time, the shell provides a
 //! seed, and `metalog` does the I/O.
 
+mod react;
+mod waiting;
 mod answer;
 mod begin_epoch;
 mod change;
@@ -56,7 +58,7 @@ mod watermark;
 pub use control::ControlRecord;
 pub use describe::{Description, ReplicaProgress};
 pub use election::{ElectionState, InvalidElection};
-pub use epochs::EpochStarts;
+pub use epochs::{EpochStarts, LogEnd};
 pub use event::{Action, Event};
 pub use fault::Fault;
 pub use leadership::{Leadership, NotLeader};
@@ -64,7 +66,7 @@ pub use message::{
     BeginQuorumEpochRequest, Body, Change, ChangeVotersRequest, EndQuorumEpochRequest, FetchOutcome,
     FetchRequest, FetchSnapshotRequest, Peer, Request, Response, SnapshotId, VoteRequest,
 };
-pub use setup::{LogEnd, Setup, SetupError};
+pub use setup::{Setup, SetupError};
 pub use state::Quorum;
 pub use timeouts::Timeouts;
 pub use transition::EPOCH_MAX;

@@ -25,7 +25,7 @@ mod tests {
 
     use super::*;
     use crate::ElectionState;
-    use crate::event::MAX_REFUSALS;
+    use crate::role::MAX_REFUSALS;
     use crate::role::Follower;
     use crate::voters::tests::voter;
 

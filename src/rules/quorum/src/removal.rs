@@ -7,19 +7,9 @@ use milena_probe::reachable;
 use milena_types::{ErrorCode, Instant};
 
 use crate::message::ChangeVotersRequest;
+use crate::waiting::Removal;
 use crate::role::{Leader, Role};
 use crate::{Action, Body, Quorum, Voter, VoterSet};
-
-/// A removal that waits for fetches of the remaining voters.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Removal {
-    token: u64,
-    request: ChangeVotersRequest,
-    /// When the request arrived.
-    since: Instant,
-    /// When the request is answered with a timeout. Nothing was changed in that case.
-    pub(crate) until: Instant,
-}
 
 impl Quorum {
     /// Makes `request` wait. Only one removal may wait at a time.

@@ -11,7 +11,7 @@ mod unattached;
 use milena_types::{Instant, LeaderEpoch, NodeId};
 
 pub(crate) use candidate::Candidate;
-pub(crate) use follower::{Follower, Partial};
+pub(crate) use follower::{Follower, MAX_REFUSALS, Partial};
 pub(crate) use leader::Leader;
 pub(crate) use prospective::Prospective;
 pub(crate) use resigned::Resigned;

@@ -2,24 +2,7 @@
 
 use milena_types::{LeaderEpoch, Offset};
 
-use crate::{ElectionState, Endpoint, EpochStarts, ReplicaKey, SnapshotId, Timeouts, Voters};
-
-/// The end of a log. After recovery, everything below it is durable.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct LogEnd {
-    /// The log end offset.
-    pub end: Offset,
-    /// The epoch of the last batch; 0 for an empty log.
-    pub epoch: LeaderEpoch,
-}
-
-impl LogEnd {
-    /// Whether a log that ends here has every record that a log ending at `other` can have committed: the
-    /// higher last epoch wins, then the longer log (Raft §5.4.1).
-    pub(crate) fn is_up_to_date_with(self, other: LogEnd) -> bool {
-        (self.epoch, self.end) >= (other.epoch, other.end)
-    }
-}
+use crate::{ElectionState, Endpoint, EpochStarts, LogEnd, ReplicaKey, SnapshotId, Timeouts, Voters};
 
 /// The state that a replica starts with.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -7,11 +7,11 @@ use milena_machine::Now;
 use milena_probe::{always, reachable};
 use milena_types::{HighWatermark, Instant, LeaderEpoch, LogEndOffset, NodeId, Offset};
 
-use crate::answer::{Held, Parked};
-use crate::change::VoterChange;
+use crate::waiting::{Held, Parked};
+use crate::waiting::VoterChange;
 use crate::connections::Connections;
 use crate::jitter::Jitter;
-use crate::removal::Removal;
+use crate::waiting::Removal;
 use crate::role::{Follower, Resigned, Role, Unattached};
 use crate::{
     Action, ElectionState, Endpoint, EpochStarts, Leadership, LogEnd, NotLeader, Peer, ReplicaKey, Setup,

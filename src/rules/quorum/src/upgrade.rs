@@ -10,7 +10,7 @@ use milena_probe::{always, reachable};
 use milena_types::{ErrorCode, Instant, LeaderEpoch, NodeId, Uuid};
 use milena_wire::messages::k_raft_version_record::KRaftVersionRecord;
 
-use crate::change::VoterChange;
+use crate::waiting::VoterChange;
 use crate::role::{Leader, Role};
 use crate::state::Pending;
 use crate::{Action, Body, ControlRecord, Endpoint, Quorum, Voter, VoterSet, Voters, VotersOrigin};

@@ -4,12 +4,16 @@
 use std::sync::Arc;
 
 use milena_quorum::ElectionState;
+use milena_quorum::SnapshotId;
 use milena_runtime::sync::Notify;
 use milena_runtime::{Runtime, Shared};
 use milena_types::LogEndOffset;
 
 use crate::MetaLogError;
-use crate::snapshots::Taken;
+use crate::snapshot_policy::StoredSnapshot;
+
+/// The result of writing a snapshot of this node.
+pub(crate) type Taken = (SnapshotId, Result<StoredSnapshot, String>);
 
 /// The reports since the driver last looked.
 #[derive(Default, Debug)]

@@ -7,11 +7,14 @@ use std::sync::Arc;
 use bytes::Bytes;
 use milena_machine::Now;
 use milena_quorum::{Description, Endpoint, Peer, ReplicaKey, Request, Response, Timeouts, Voter, VoterSet};
+use milena_wire::metadata_record::MetadataRecord;
 use milena_runtime::BoxFuture;
 use milena_runtime::sync::oneshot;
 use milena_types::{ErrorCode, Offset, Timestamp};
 
-use crate::snapshots::Records;
+
+/// Creates the records of a committed state.
+pub(crate) type Records = Box<dyn FnOnce() -> Vec<MetadataRecord> + Send>;
 
 /// The answer to a request between replicas.
 #[derive(Clone, PartialEq, Eq, Debug)]

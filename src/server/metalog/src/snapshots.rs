@@ -16,13 +16,11 @@ use milena_types::{ErrorCode, HighWatermark, LeaderEpoch, Offset, Timestamp};
 use milena_wire::metadata_record::MetadataRecord;
 
 use crate::driver::Driver;
-use crate::peers::Reply;
+use crate::inbox::Taken;
+use crate::peers::{Records, Reply};
 use crate::snapshot::contents::Contents;
 use crate::snapshot_policy::{SnapshotTrigger, StoredSnapshot, should_delete_oldest};
 use crate::{MetaLogError, names, snapshot_files, space};
-
-/// Creates the records of a committed state.
-pub(crate) type Records = Box<dyn FnOnce() -> Vec<MetadataRecord> + Send>;
 
 /// The driver's state for snapshots.
 pub(crate) struct Snapshots {
@@ -39,9 +37,6 @@ pub(crate) struct Snapshots {
     /// The snapshot chunk of the response that the core is handling.
     pub(crate) chunk: Bytes,
 }
-
-/// The result of writing a snapshot of this node.
-pub(crate) type Taken = (SnapshotId, Result<StoredSnapshot, String>);
 
 impl Snapshots {
     pub(crate) fn new(

@@ -11,6 +11,7 @@ use milena_probe::{always, buggify, reachable};
 use milena_runtime::{File, Open, io};
 use milena_types::{LeaderEpoch, Offset, Timestamp};
 
+use crate::error::is_no_space;
 use crate::index::{BatchShape, IndexFiles};
 use crate::names::{SegmentFile, join, segment_file};
 use crate::producers::{EndedTxn, PendingProducers, ProducerBatch, Verdict};
@@ -395,11 +396,6 @@ pub(crate) async fn preallocate(file: &Arc<dyn File>, bytes: u32) -> io::Result<
         Err(error) if !is_no_space(&error) => Err(error),
         _ => Ok(()),
     }
-}
-
-/// Whether the error means that the disk, or this user's quota, is full.
-pub fn is_no_space(error: &io::Error) -> bool {
-    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }
 
 /// Assigns offsets to `batches`, starting at `base`.

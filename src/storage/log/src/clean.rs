@@ -10,6 +10,7 @@
 //! open transaction. Cleaning does not change the start and end offsets of a log. A merged segment ends at
 //! the end of the last segment in its group: the last batch stays, even if it is empty.
 
+mod error;
 mod check_swap;
 mod cleaning;
 mod filter;
@@ -21,7 +22,8 @@ mod swap;
 mod throttle;
 mod transactions;
 
-pub use cleaning::{CleanError, Cleaning, KeyMemory, TaskContext};
+pub use cleaning::{Cleaning, KeyMemory, TaskContext};
+pub use error::CleanError;
 pub use filter::{Cleaned, LastBatches};
 pub use keys::{KeyOffsets, KeySecret};
 pub use range::{CleanRules, DirtySection, SegmentFacts, dirtiest, measure};

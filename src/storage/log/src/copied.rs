@@ -7,7 +7,7 @@ use std::sync::Arc;
 use milena_runtime::{Disk, Entry, Open, io};
 
 use crate::LogError;
-use crate::log::failed;
+use crate::error::failed;
 use crate::names::join;
 
 /// The marker file, which Kafka ignores.

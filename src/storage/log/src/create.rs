@@ -7,9 +7,10 @@ use milena_runtime::{Disk, Entry, Open, io};
 use milena_types::{Offset, Timestamp, TopicId};
 
 use crate::append::preallocate;
-use crate::log::failed;
+use crate::error::failed;
 use crate::names::{PARTITION_METADATA, SegmentFile, base_of, join, parent, segment_file};
 use crate::segment::Segment;
+use crate::submission::Writer;
 use crate::{Log, LogConfig, LogError, RecoveryPoints, partition_metadata};
 
 impl Log {
@@ -49,7 +50,7 @@ impl Log {
             dir: dir.to_owned(),
             topic_id,
             config,
-            writer: points.writer(dir),
+            writer: Writer::new(points.clone(), dir),
             start: Offset::ZERO,
             rolled: Arc::default(),
             active: Segment::empty(Offset::ZERO, file, config.index_interval_bytes),
@@ -76,7 +77,7 @@ async fn forget(points: &RecoveryPoints, dir: &str) -> Result<(), LogError> {
     if recovery_point > Offset::ZERO {
         tracing::warn!(log = dir, %recovery_point, "the log had a recovery point but no directory; it is created again");
     }
-    crate::deletion::forget(points, dir).await
+    points.forget(dir).await
 }
 
 /// Fails unless the files in `dir` are those of an unfinished creation.

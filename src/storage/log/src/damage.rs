@@ -8,7 +8,7 @@ use std::sync::Arc;
 use milena_probe::{always, reachable};
 use milena_types::Offset;
 
-use crate::{Log, ReadError};
+use crate::ReadError;
 
 /// The damaged offset ranges, in order and not overlapping.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -88,26 +88,6 @@ impl Damaged {
             Some(range) => Ok(below.min(range.start.max(from))),
             None => Ok(below),
         }
-    }
-}
-
-impl Log {
-    /// The damaged offsets that are known so far.
-    pub fn damaged(&self) -> &Damaged {
-        &self.damaged
-    }
-
-    /// Marks `range` as damaged, so that reads of it fail from now on. The next batch starts at position
-    /// `resume` of its segment, if that is known. Nothing is written to the disk.
-    pub fn mark_damaged(&mut self, range: Range<Offset>, resume: Option<u32>) {
-        reachable!("log: damage was found below the recovery point");
-        tracing::error!(log = %self.dir, from = %range.start, upto = %range.end,
-            "the log has damaged records, which are not served; refetch the partition from another replica, or skip them");
-        let damaged = Arc::make_mut(&mut self.damaged);
-        if let Some(position) = resume {
-            damaged.resume_at(range.end, position);
-        }
-        damaged.insert(range);
     }
 }
 

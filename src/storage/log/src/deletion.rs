@@ -14,7 +14,7 @@ use milena_types::{Offset, TopicId, TopicName, Uuid};
 
 use crate::create::{holds_bytes, is_of_creation};
 use crate::deletion_queue::Deletion;
-use crate::log::failed;
+use crate::error::failed;
 use crate::names::{
     CLEANER_OFFSETS, DELETED_DIR_SUFFIX, HIGH_WATERMARKS, LOG_STARTS, META_PROPERTIES, RECOVERY_POINTS,
     STRAY_DIR_SUFFIX, is_deleted_dir, is_future_dir, is_stray_dir, last_name_of, parent,
@@ -107,7 +107,7 @@ async fn take_away(
     let last_name = last_name_of(dir, unique, suffix);
     disk.rename(dir, &last_name).await.map_err(failed(dir, "renaming its directory failed"))?;
     disk.sync_dir(parent(dir)).await.map_err(failed(dir, "syncing its parent directory failed"))?;
-    match forget(points, dir).await {
+    match points.forget(dir).await {
         Ok(()) => Ok(last_name),
         Err(LogError::Io { error, .. }) if crate::is_no_space(&error) => {
             tracing::warn!(
@@ -130,8 +130,8 @@ pub async fn prepare_rename(
     cleaned: Option<Offset>,
 ) -> Result<Offset, LogError> {
     let (end, start) = (points.get(from), points.log_starts().get(from));
-    forget(points, dir).await?;
-    forget(points, from).await?;
+    points.forget(dir).await?;
+    points.forget(from).await?;
     for (checkpoint, offset) in [(points.log_starts(), start), (points.cleaned(), cleaned)] {
         if let Some(offset) = offset {
             checkpoint.set(dir, offset);
@@ -151,16 +151,6 @@ pub async fn rename_log(
     disk.rename(from, dir).await.map_err(failed(dir, "renaming its directory failed"))?;
     disk.sync_dir(parent(dir)).await.map_err(failed(dir, "syncing its parent directory failed"))?;
     points.enter(|state| state.raise(dir, end));
-    Ok(())
-}
-
-/// Removes the log in `dir` from all checkpoints, durably.
-pub(crate) async fn forget(points: &RecoveryPoints, dir: &str) -> Result<(), LogError> {
-    points.lower(dir, Offset::ZERO).await.map_err(failed(dir, "lowering its recovery point failed"))?;
-    for checkpoint in points.checkpoints() {
-        checkpoint.forget(dir);
-        checkpoint.flush().await.map_err(failed(dir, "forgetting its offsets failed"))?;
-    }
     Ok(())
 }
 

@@ -306,3 +306,14 @@ pub struct SyncFailed {
     /// The first error.
     pub cause: String,
 }
+
+/// Adds the log and the failed operation to an I/O error.
+pub(crate) fn failed(dir: &str, what: &'static str) -> impl FnOnce(io::Error) -> LogError {
+    let dir = dir.to_owned();
+    move |error| LogError::Io { dir, what, error }
+}
+
+/// Whether the error means that the disk, or this user's quota, is full.
+pub fn is_no_space(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+}

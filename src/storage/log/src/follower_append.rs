@@ -16,7 +16,7 @@ use milena_types::{Offset, Timestamp};
 
 use crate::append::CheckedBatches;
 use crate::epochs::{EpochStart, LeaderEpochs};
-use crate::log_start::remove_segments;
+use crate::remove::remove_segments;
 use crate::names::{SegmentFile, join, segment_file};
 use crate::producers::Producers;
 use crate::roll::reaches;

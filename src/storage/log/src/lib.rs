@@ -60,6 +60,10 @@
 //! One case stays ambiguous: a synced batch above the recovery point that is corrupted before recovery reads
 //! it. Frequent flushes of the recovery points make this window small.
 
+mod below_start;
+mod remove;
+mod fault;
+mod aborted;
 mod adopt;
 mod append;
 mod chain;
@@ -109,11 +113,11 @@ mod unexpected_files;
 mod view;
 mod walk;
 
-pub use append::{Appended, OFFSET_MAX, is_no_space};
+pub use append::{Appended, OFFSET_MAX};
 pub use commit::{Committed, Committer};
 pub use config::LogConfig;
 pub use deletion_queue::{Deletion, DeletionQueue};
-pub use error::{AppendError, LogError, ReadError, SyncFailed};
+pub use error::{AppendError, LogError, ReadError, SyncFailed, is_no_space};
 pub use log::{Log, Unsynced};
 pub use log_start::below_start;
 pub use offset_checkpoint::{OffsetCheckpoint, UNREADABLE};

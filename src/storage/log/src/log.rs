@@ -3,9 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 
-use milena_probe::always;
+use milena_probe::{always, reachable};
 use milena_runtime::{Disk, File, io};
 use milena_types::{LeaderEpoch, LogEndOffset, Offset, Timestamp, TopicId};
 
@@ -264,16 +265,28 @@ impl Log {
         always!(self.active.size == 0 || self.active.end > self.active.base);
         always!(self.epochs.entries().last().is_none_or(|last| last.start <= self.active.end));
     }
+
+    /// The damaged offsets that are known so far.
+    pub fn damaged(&self) -> &Damaged {
+        &self.damaged
+    }
+
+    /// Marks `range` as damaged, so that reads of it fail from now on. The next batch starts at position
+    /// `resume` of its segment, if that is known. Nothing is written to the disk.
+    pub fn mark_damaged(&mut self, range: Range<Offset>, resume: Option<u32>) {
+        reachable!("log: damage was found below the recovery point");
+        tracing::error!(log = %self.dir, from = %range.start, upto = %range.end,
+            "the log has damaged records, which are not served; refetch the partition from another replica, or skip them");
+        let damaged = Arc::make_mut(&mut self.damaged);
+        if let Some(position) = resume {
+            damaged.resume_at(range.end, position);
+        }
+        damaged.insert(range);
+    }
 }
 
 impl fmt::Debug for Log {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Log({} {}..{})", self.dir, self.log_start_offset(), self.log_end_offset())
     }
-}
-
-/// Adds the log and the failed operation to an I/O error.
-pub(crate) fn failed(dir: &str, what: &'static str) -> impl FnOnce(io::Error) -> LogError {
-    let dir = dir.to_owned();
-    move |error| LogError::Io { dir, what, error }
 }

@@ -17,12 +17,14 @@ use milena_types::{LogEndOffset, LogStartOffset, Offset, Timestamp, Uuid};
 use crate::checkpoint::{read_text, replace};
 use crate::damage::Damaged;
 use crate::epochs::LeaderEpochs;
-use crate::log::failed;
+use crate::error::failed;
 use crate::names::{
     DELETED_SUFFIX, LEADER_EPOCH_CHECKPOINT, LOG_STARTS, SegmentFile, base_of, join, segment_file, segment_of,
 };
 use crate::rebuild::Findings;
 use crate::recovery::{Damage, Plan, plan};
+use crate::remove::remove_segment;
+use crate::submission::Writer;
 use crate::unexpected_files::warn_about_unknown_files;
 use crate::{Log, LogConfig, LogError, LogView, OFFSET_MAX, RecoveryPoints, clean, partition_metadata};
 
@@ -307,7 +309,7 @@ impl Opener<'_> {
             dir: self.dir.to_owned(),
             topic_id,
             config: self.config,
-            writer: points.writer(self.dir),
+            writer: Writer::new(points.clone(), self.dir),
             start: found.segments.first().map_or(active.base, |first| first.base),
             rolled: Arc::new(std::mem::take(&mut found.segments).into_iter().map(Arc::new).collect()),
             active,
@@ -347,17 +349,6 @@ fn with_damage(mut log: Log, damaged: &Damaged) -> Log {
         log.mark_damaged(range.clone(), None);
     }
     log
-}
-
-/// Removes a segment's files, the batches last, so that there are never index files without batches.
-pub(crate) async fn remove_segment(disk: &Arc<dyn Disk>, dir: &str, base: Offset) -> io::Result<()> {
-    for kind in SegmentFile::BESIDE.into_iter().chain([SegmentFile::Log]) {
-        match disk.remove(&join(dir, &segment_file(base, kind))).await {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-            _ => {}
-        }
-    }
-    Ok(())
 }
 
 /// Removes the files of segments that were deleted earlier. They have no readers any more.

@@ -8,7 +8,7 @@ use milena_types::TopicId;
 
 use crate::LogError;
 use crate::checkpoint::{read_text, replace};
-use crate::log::failed;
+use crate::error::failed;
 use crate::names::{PARTITION_METADATA, join};
 
 /// The content of the file.

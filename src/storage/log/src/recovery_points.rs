@@ -5,7 +5,7 @@
 //! There are two locks. The lock on the map is never held across an await, so a commit never waits for the
 //! disk. The file is written under a second lock, from a copy. Only `lower` and `flush` wait for it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use milena_types::Offset;
 
 use crate::checkpoint::{decode_offsets, encode_offsets, read_text, replace};
 use crate::names::{CLEANER_OFFSETS, LOG_STARTS, RECOVERY_POINTS};
-use crate::submission::{PendingSyncs, Writer};
+use crate::error::failed;
 use crate::{DeletionQueue, LogError, OffsetCheckpoint, Reserve, UNREADABLE};
 
 /// The consequence of an unreadable cleaner checkpoint.
@@ -51,6 +51,18 @@ pub(crate) struct State {
     /// Whether the previous process shut down cleanly, and which logs were opened since then.
     was_clean: bool,
     opened: BTreeSet<String>,
+}
+
+/// The pending syncs of a log's writer.
+#[derive(Debug)]
+pub(crate) struct PendingSyncs {
+    pub(crate) writer: u64,
+    /// The submissions that have not ended, oldest first: their number, and their end offset if they are
+    /// already synced.
+    pub(crate) taken: VecDeque<(u64, Option<Offset>)>,
+    pub(crate) taken_ever: u64,
+    /// The reason why a submission is not known to be synced.
+    pub(crate) lost: Option<String>,
 }
 
 impl fmt::Debug for RecoveryPoints {
@@ -106,11 +118,6 @@ impl RecoveryPoints {
         &self.log_starts
     }
 
-    /// All checkpoints of the directory except the recovery points.
-    pub(crate) fn checkpoints(&self) -> [&OffsetCheckpoint; 2] {
-        [&self.log_starts, &self.cleaned]
-    }
-
     /// The offsets up to which the directory's compacted logs were cleaned.
     pub fn cleaned(&self) -> &OffsetCheckpoint {
         &self.cleaned
@@ -162,6 +169,16 @@ impl RecoveryPoints {
         Ok(())
     }
 
+    /// Removes the log in `dir` from all checkpoints, durably.
+    pub(crate) async fn forget(&self, dir: &str) -> Result<(), LogError> {
+        self.lower(dir, Offset::ZERO).await.map_err(failed(dir, "lowering its recovery point failed"))?;
+        for checkpoint in [&self.log_starts, &self.cleaned] {
+            checkpoint.forget(dir);
+            checkpoint.flush().await.map_err(failed(dir, "forgetting its offsets failed"))?;
+        }
+        Ok(())
+    }
+
     /// Removes all logs except those in `dirs`, and returns them. None of them may be open. Durable after the
     /// next [`RecoveryPoints::flush`].
     pub fn retain_only(&self, dirs: &BTreeSet<String>) -> Vec<String> {
@@ -199,11 +216,6 @@ impl RecoveryPoints {
     /// The reason why the directory is fenced, if it is.
     pub fn fenced(&self) -> Option<String> {
         self.enter(|state| state.fenced.clone())
-    }
-
-    /// Registers a new writer of the log in `dir`. Pending syncs of an earlier writer no longer count.
-    pub(crate) fn writer(&self, dir: &str) -> Writer {
-        Writer::new(self.clone(), dir)
     }
 
     pub(crate) fn enter<T>(&self, enter: impl FnOnce(&mut State) -> T) -> T {

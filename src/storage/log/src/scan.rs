@@ -13,7 +13,7 @@ use milena_probe::{always, reachable};
 use milena_runtime::{File, io};
 use milena_types::{LeaderEpoch, Offset};
 
-use crate::recovery::Fault;
+use crate::fault::Fault;
 
 /// Bytes per read, unless a single batch is larger.
 pub(crate) const CHUNK: usize = 1 << 20;

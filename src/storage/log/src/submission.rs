@@ -10,20 +10,8 @@ use milena_probe::always;
 use milena_runtime::io;
 use milena_types::Offset;
 
-use crate::recovery_points::State;
+use crate::recovery_points::{PendingSyncs, State};
 use crate::{LogError, RecoveryPoints};
-
-/// The pending syncs of a log's writer.
-#[derive(Debug)]
-pub(crate) struct PendingSyncs {
-    writer: u64,
-    /// The submissions that have not ended, oldest first: their number, and their end offset if they are
-    /// already synced.
-    taken: VecDeque<(u64, Option<Offset>)>,
-    taken_ever: u64,
-    /// The reason why a submission is not known to be synced.
-    lost: Option<String>,
-}
 
 /// A log's writer, registered with the recovery points until it is dropped.
 pub(crate) struct Writer {
@@ -42,6 +30,7 @@ pub(crate) struct Submission {
 }
 
 impl Writer {
+    /// Registers a new writer of the log in `dir`. Pending syncs of an earlier writer no longer count.
     pub(crate) fn new(points: RecoveryPoints, dir: &str) -> Writer {
         let id = points.enter(|state| {
             state.writers_ever += 1;

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use milena_runtime::io;
 use milena_types::{LogEndOffset, Offset};
 
-use crate::log_start::remove_segments;
-use crate::open::remove_segment;
+use crate::remove::remove_segments;
+use crate::remove::remove_segment;
 use crate::replay::{InDamage, Replayed};
 use crate::{Log, LogError, snapshots};
 

@@ -10,7 +10,7 @@ use milena_runtime::{Disk, File, Open, io};
 use milena_types::{Offset, ProducerId};
 
 use crate::names::{SegmentFile, join, segment_file};
-use crate::{LogView, ReadError};
+use crate::ReadError;
 
 /// The size of an entry: version, producer id, three offsets.
 pub const ABORTED_TXN_LEN: usize = 34;
@@ -238,26 +238,6 @@ impl TxnIndex {
             at += BLOCK;
         }
         Ok(false)
-    }
-}
-
-impl LogView {
-    /// The aborted transactions with records in `from..upto`, in the order of their markers, which a
-    /// read_committed consumer must skip. As in Kafka, the result may include others.
-    pub async fn aborted_transactions(
-        &self,
-        from: Offset,
-        upto: Offset,
-    ) -> Result<Vec<AbortedTxn>, ReadError> {
-        let mut found = Vec::new();
-        for segment in self.segments().filter(|segment| segment.end > from) {
-            if let Some(aborted) = &segment.aborted
-                && aborted.collect(from, upto, &mut found).await?
-            {
-                break;
-            }
-        }
-        Ok(found)
     }
 }
 

@@ -12,7 +12,7 @@ use crate::names::{
     ASIDE_SUFFIX, DELETED_SUFFIX, LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, SegmentFile, is_aside, join,
     segment_file, segment_of,
 };
-use crate::open::remove_segment;
+use crate::remove::remove_segment;
 
 /// The maximum number of set-aside segments with the same base offset. A directory with more needs an
 /// operator.

@@ -29,6 +29,7 @@ use crate::Reply;
 use crate::decision::Decision;
 use crate::flat_map::FlatMap;
 use crate::subscription::subscribed_topics;
+pub(crate) use record::group_tombstone;
 pub(crate) use join::{Join, MEMBER_ID_REQUIRED_SINCE};
 pub(crate) use leave::left_result;
 pub(crate) use member::{Member, NEVER, millis};

@@ -10,6 +10,7 @@ use milena_wire::messages::group_metadata_key::GroupMetadataKey;
 use milena_wire::messages::group_metadata_value::{GroupMetadataValue, MemberMetadata};
 
 use super::{Classic, Member, NEVER, Phase};
+use crate::decision::Decision;
 
 impl Classic {
     /// The record of the group, with an assignment for each member.
@@ -86,4 +87,10 @@ impl Classic {
             self.leader = self.members.keys().next().cloned();
         }
     }
+}
+
+/// The record that deletes a group.
+pub(crate) fn group_tombstone(decision: &Decision<'_>) -> GroupRecord {
+    let key = GroupMetadataKey { group: decision.group_id.clone() };
+    GroupRecord::GroupMetadata(key, None)
 }

@@ -119,7 +119,7 @@ impl Consumer {
     }
 
     /// Answers Heartbeat.
-    pub(super) fn classic_heartbeat(
+    pub(crate) fn classic_heartbeat(
         &mut self,
         decision: &mut Decision<'_>,
         request: &HeartbeatRequest,

@@ -1,34 +1,23 @@
 //! ConsumerGroupDescribe.
 
-use milena_types::ErrorCode;
 use milena_wire::Str;
 use milena_wire::messages::consumer_group_describe_response::{
     Assignment, DescribedGroup, Member as DescribedMember, TopicPartitions,
 };
 
 use super::record::by_topic;
-use super::{Member, Partition};
-use crate::typed::{Membership, Typed};
-use crate::{Cluster, Groups};
+use super::{Consumer, Member, Partition};
+use crate::membership::Membership;
+use crate::Cluster;
 
-impl Groups {
-    pub(crate) fn describe_consumer(&self, group_id: Str) -> DescribedGroup {
-        let found = self.groups.get(&group_id);
-        let Some(Typed::Consumer(group)) = found.and_then(|group| group.typed.as_deref()) else {
-            let problem = if found.is_some() { "is not a consumer group" } else { "not found" };
-            return DescribedGroup {
-                error_code: ErrorCode::GroupIdNotFound.code(),
-                error_message: Some(Str::from(format!("Group {group_id} {problem}."))),
-                group_id,
-                ..Default::default()
-            };
-        };
+impl Consumer {
+    pub(crate) fn described(&self, group_id: Str, cluster: &dyn Cluster) -> DescribedGroup {
         DescribedGroup {
-            group_state: Str::from(group.state()),
-            group_epoch: group.epoch,
-            assignment_epoch: group.assignment_epoch,
-            assignor_name: Str::from(group.assignor(&self.cluster.group_config(&group_id).consumer).name()),
-            members: group.members.values().map(|member| described(&*self.cluster, member)).collect(),
+            group_state: Str::from(self.state()),
+            group_epoch: self.epoch,
+            assignment_epoch: self.assignment_epoch,
+            assignor_name: Str::from(self.assignor(&cluster.group_config(&group_id).consumer).name()),
+            members: self.members.values().map(|member| described(cluster, member)).collect(),
             group_id,
             ..Default::default()
         }

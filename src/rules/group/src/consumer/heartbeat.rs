@@ -24,7 +24,7 @@ const WAITING_INTERVAL: Duration = Duration::from_millis(500);
 
 impl Consumer {
     /// Answers a valid request with a member id.
-    pub(super) fn heartbeat(
+    pub(crate) fn heartbeat(
         &mut self,
         decision: &mut Decision<'_>,
         config: &ConsumerGroupConfig,

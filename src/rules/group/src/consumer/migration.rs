@@ -4,75 +4,47 @@ use std::collections::BTreeSet;
 
 use milena_config::ConsumerGroupConfig;
 use milena_probe::sometimes;
-use milena_types::ErrorCode;
 use milena_wire::Str;
-use milena_wire::group_record::GroupRecord;
-use milena_wire::messages::group_metadata_key::GroupMetadataKey;
 use milena_wire::messages::group_metadata_value::{GroupMetadataValue, MemberMetadata};
-use milena_wire::messages::heartbeat_request::HeartbeatRequest;
 
 use super::member::{Member, State, normalized};
 use super::{Consumer, embedded};
 use crate::classic::{CONSUMER, Classic};
 use crate::decision::Decision;
-use crate::group::Group;
-use crate::offsets::group_tombstone;
-use crate::typed::{Membership, Typed};
+use crate::classic::group_tombstone;
+use crate::membership::Membership;
 
 const MALFORMED: &str = "the embedded consumer protocol is malformed";
 
-impl Group {
-    /// Makes a classic group a consumer group. An error has the reason, and changes nothing.
-    pub(super) fn upgrade(
-        &mut self,
+impl Consumer {
+    /// Takes over the members of `classic`. An error has the reason, and changes nothing.
+    pub(crate) fn upgrade(
+        classic: &mut Classic,
         decision: &mut Decision<'_>,
         config: &ConsumerGroupConfig,
-    ) -> Result<(), &'static str> {
+    ) -> Result<Consumer, &'static str> {
         if !config.allows_upgrade {
             return Err("online upgrade is disabled");
         }
-        if !self.classic.is_consumer() {
+        if !classic.is_consumer() {
             return Err("the group does not use the consumer embedded protocol");
         }
-        let mut group = Consumer::from_classic(decision, &self.classic)?;
+        let mut group = Consumer::from_classic(decision, classic)?;
         group.activate(decision);
         if group.members.len() > config.max_size || !group.fits(decision.group_id, 0) {
             return Err("the group size exceeds the consumer group maximum size");
         }
         sometimes!("a classic group with members became a consumer group");
         decision.note(format_args!("is a consumer group now, with {} classic members", group.members.len()));
-        std::mem::take(&mut self.classic).hand_over(decision);
+        std::mem::take(classic).hand_over(decision);
         decision.write(group_tombstone(decision));
         // the classic assignment may be out of date or incomplete
         group.next_epoch(decision);
         group.members.values().for_each(|member| member.write_all(decision));
         group.write_assignment_epoch(decision);
-        self.typed = Some(Box::new(Typed::Consumer(group)));
-        Ok(())
+        Ok(group)
     }
 
-    /// Answers Heartbeat. A consumer group of classic members becomes a classic group when it is stable. All members
-    /// are then in one generation and all partitions have owners, so the one record of a classic group loses nothing.
-    pub(crate) fn heartbeat(
-        &mut self,
-        decision: &mut Decision<'_>,
-        request: &HeartbeatRequest,
-    ) -> Result<(), ErrorCode> {
-        let Some(group) = self.consumer() else { return self.classic.heartbeat(decision, request) };
-        group.classic_heartbeat(decision, request)?;
-        let Some(value) = group.to_classic(decision) else { return Ok(()) };
-        sometimes!("a consumer group with members became a classic group");
-        if let Some(typed) = self.typed.take() {
-            typed.delete(decision);
-        }
-        self.classic = Classic::take_over(decision, &value);
-        self.is_downgrading = true;
-        decision.write(GroupRecord::GroupMetadata(GroupMetadataKey { group: self.id.clone() }, Some(value)));
-        Err(ErrorCode::RebalanceInProgress)
-    }
-}
-
-impl Consumer {
     fn from_classic(decision: &Decision<'_>, classic: &Classic) -> Result<Consumer, &'static str> {
         let epoch = classic.generation.max(1);
         let (mut members, mut taken) = (Vec::new(), BTreeSet::new());
@@ -104,7 +76,7 @@ impl Consumer {
     }
 
     /// The record of the group as a classic one, if it should become one now.
-    fn to_classic(&self, decision: &Decision<'_>) -> Option<GroupMetadataValue> {
+    pub(crate) fn to_classic(&self, decision: &Decision<'_>) -> Option<GroupMetadataValue> {
         let is_due = self.index.classic_members == self.members.len()
             && self.members.len() <= decision.settings.max_size
             && decision.config().consumer.allows_downgrade

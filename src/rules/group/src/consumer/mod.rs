@@ -4,7 +4,6 @@
 //! again, and gets that epoch. A member reaches the epoch when it has revoked what it must give up, and receives each
 //! new partition when its last owner has revoked it.
 
-mod answer;
 mod assignors;
 mod check;
 mod classic_members;
@@ -17,6 +16,7 @@ mod pattern;
 mod reconcile;
 mod record;
 mod target;
+mod validate;
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,9 +31,10 @@ use milena_wire::messages::offset_commit_request::OffsetCommitRequest;
 use crate::classic::{NEVER, Subscriptions, millis};
 use crate::decision::Decision;
 use crate::flat_map::FlatMap;
-use crate::typed::{CommitKind, GroupType, Membership};
+use crate::membership::{CommitKind, GroupType, Membership};
 use member::{Member, State};
 use pattern::Patterns;
+pub(crate) use validate::{ID_BYTES_MAX, check_assignor, check_form, check_pattern};
 
 /// The first version of OffsetCommit with member epochs.
 const MEMBER_EPOCH_SINCE: i16 = 9;
@@ -45,7 +46,7 @@ const CHECK_INTERVAL_MIN: Duration = Duration::from_millis(10);
 type Partition = (TopicId, i32);
 
 /// An error with its message for the client.
-type Refusal = (ErrorCode, String);
+pub(crate) type Refusal = (ErrorCode, String);
 
 /// A consumer group. The fields up to `patterns` are in the log.
 #[derive(Clone, Debug)]

@@ -12,7 +12,7 @@ use milena_wire::messages::offset_commit_value::OffsetCommitValue;
 use crate::classic::Phase;
 use crate::decision::Decision;
 use crate::group::Group;
-use crate::typed::CommitKind;
+use crate::membership::CommitKind;
 
 /// The first version in which clients know `GROUP_ID_NOT_FOUND`.
 const GROUP_ID_NOT_FOUND_SINCE: i16 = 9;

@@ -8,10 +8,12 @@ use milena_wire::group_record::GroupRecord;
 use milena_wire::messages::group_metadata_key::GroupMetadataKey;
 
 use super::{Committed, tombstone};
-use crate::classic::Phase;
+use crate::classic::{Phase, group_tombstone};
 use crate::decision::Decision;
 use crate::group::Group;
-use crate::groups::EXPIRED_RECORDS_MAX;
+
+/// The most records of one check of expired offsets.
+pub(crate) const EXPIRED_RECORDS_MAX: usize = 10_000;
 
 impl Group {
     /// Deletes expired offsets, and the group if nothing of it is left.
@@ -64,12 +66,6 @@ impl Group {
         }
         has_offsets
     }
-}
-
-/// The record that deletes a group.
-pub(crate) fn group_tombstone(decision: &Decision<'_>) -> GroupRecord {
-    let key = GroupMetadataKey { group: decision.group_id.clone() };
-    GroupRecord::GroupMetadata(key, None)
 }
 
 fn is_over(since: Timestamp, retention: Duration, now: Timestamp) -> bool {

@@ -7,7 +7,7 @@ mod fetch;
 mod transactional;
 
 pub(crate) use commit::{check_new_group, commit, refused_commit};
-pub(crate) use expiry::group_tombstone;
+pub(crate) use expiry::EXPIRED_RECORDS_MAX;
 pub(crate) use transactional::{check_new_group as check_new_transactional_group, commit_in_transaction};
 
 use std::collections::BTreeMap;

@@ -7,7 +7,7 @@ use milena_wire::messages::offset_commit_response::OffsetCommitResponse;
 use super::commit;
 use crate::decision::Decision;
 use crate::group::Group;
-use crate::typed::CommitKind;
+use crate::membership::CommitKind;
 use crate::{Record, Transaction};
 
 /// The error for a commit to a group that does not exist. Producers outside of groups create it.

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use milena_types::ErrorCode;
 use milena_wire::Str;
 use milena_wire::messages::streams_group_describe_response::{
     self as described, Assignment, DescribedGroup, KeyValue, TaskIds, TaskOffset,
@@ -14,38 +13,12 @@ use milena_wire::messages::streams_group_topology_value::{Subtopology, TopicInfo
 
 use super::member::{Member, Role, Task, Tasks, to_lists};
 use super::topology::{Topology, inputs};
-use super::{Refusal, Streams, assignor};
-use crate::typed::{Membership, Typed};
-use crate::{Cluster, Groups};
-
-/// The most characters of a group id in a message, which must fit into a string of the protocol.
-const SHOWN_ID_MAX: usize = 1000;
-
-/// The error for a group that does not exist, or has another type. Kafka's tools print these sentences.
-pub(super) fn not_found(group_id: &str, exists: bool) -> Refusal {
-    let problem = if exists { "is not a streams group" } else { "not found" };
-    (ErrorCode::GroupIdNotFound, format!("Group {group_id:.SHOWN_ID_MAX$} {problem}."))
-}
-
-impl Groups {
-    pub(crate) fn describe_streams(&self, group_id: Str) -> DescribedGroup {
-        let found = self.groups.get(&group_id);
-        let (code, message) = match found.and_then(|group| group.typed.as_deref()) {
-            Some(Typed::Streams(group)) => return group.described(group_id, &*self.cluster),
-            _ if group_id.is_empty() => (ErrorCode::InvalidGroupId, "The group id is empty.".to_owned()),
-            _ => not_found(&group_id, found.is_some()),
-        };
-        DescribedGroup {
-            group_id,
-            error_code: code.code(),
-            error_message: Some(message.into()),
-            ..Default::default()
-        }
-    }
-}
+use super::{Streams, assignor};
+use crate::membership::Membership;
+use crate::Cluster;
 
 impl Streams {
-    fn described(&self, group_id: Str, cluster: &dyn Cluster) -> DescribedGroup {
+    pub(crate) fn described(&self, group_id: Str, cluster: &dyn Cluster) -> DescribedGroup {
         let cluster = self.is_ready().then_some(cluster);
         DescribedGroup {
             group_id,

@@ -3,10 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use milena_machine::Now;
 use milena_types::ErrorCode;
 use milena_wire::Str;
-use milena_wire::messages::create_topics_request::CreatableTopic;
 use milena_wire::messages::streams_group_heartbeat_request::{StreamsGroupHeartbeatRequest, TaskOffset};
 use milena_wire::messages::streams_group_heartbeat_response::{
     Status, StreamsGroupHeartbeatResponse, TaskIds,
@@ -16,26 +14,14 @@ use milena_wire::messages::streams_group_member_metadata_value::{
 };
 use milena_wire::messages::streams_group_metadata_value::{LastAssignmentConfig, StreamsGroupMetadataValue};
 
-use super::describe::not_found;
 use super::layout::{Layout, StatusCode};
 use super::member::{Current, Member, Role, Task, Tasks, from_lists, to_lists};
 use super::topology::Topology;
-use super::validate::validate;
 use super::{AWAY, JOIN, Refusal, Streams, assignor};
 use crate::classic::millis;
 use crate::decision::Decision;
 use crate::text::Quoted;
-use crate::typed::{GroupType, Typed};
-use crate::{Caller, Groups, GroupsOutcome};
-
-/// The reply to a heartbeat of a streams group.
-#[derive(Clone, Default, PartialEq, Debug)]
-pub struct StreamsHeartbeatReply {
-    /// For the member.
-    pub response: StreamsGroupHeartbeatResponse,
-    /// The internal topics of the topology that the shell must create.
-    pub missing_topics: Vec<CreatableTopic>,
-}
+use crate::{Caller, StreamsHeartbeatReply};
 
 impl StreamsHeartbeatReply {
     /// Tells the member why a missing topic was not created.
@@ -48,43 +34,8 @@ impl StreamsHeartbeatReply {
     }
 }
 
-impl Groups {
-    pub(crate) fn streams_heartbeat(
-        &mut self,
-        caller: &Caller,
-        request: &StreamsGroupHeartbeatRequest,
-        now: Now,
-        outcome: &mut GroupsOutcome,
-    ) -> StreamsHeartbeatReply {
-        let (group_id, joins) = (&request.group_id, request.member_epoch == JOIN);
-        let reply = validate(request).and_then(|topology| {
-            if joins {
-                self.create_for_member(group_id)?;
-            }
-            let reply = self.with_group(group_id, now, outcome, |group, decision| {
-                if joins {
-                    group.convert_empty(decision, GroupType::Streams);
-                }
-                match group.typed.as_deref_mut() {
-                    Some(Typed::Streams(group)) if request.member_epoch < JOIN => {
-                        group.leave(decision, request)
-                    }
-                    Some(Typed::Streams(group)) => group.heartbeat(decision, caller, request, topology),
-                    _ => Err(not_found(group_id, true)),
-                }
-            });
-            reply.unwrap_or_else(|| Err(not_found(group_id, false)))
-        });
-        reply.unwrap_or_else(|(code, message)| {
-            let (error_code, error_message) = (code.code(), Some(message.into()));
-            let response = StreamsGroupHeartbeatResponse { error_code, error_message, ..Default::default() };
-            StreamsHeartbeatReply { response, missing_topics: Vec::new() }
-        })
-    }
-}
-
 impl Streams {
-    fn heartbeat(
+    pub(crate) fn heartbeat(
         &mut self,
         decision: &mut Decision<'_>,
         caller: &Caller,
@@ -110,7 +61,7 @@ impl Streams {
         Ok(StreamsHeartbeatReply { response, missing_topics })
     }
 
-    fn leave(
+    pub(crate) fn leave(
         &mut self,
         decision: &mut Decision<'_>,
         request: &StreamsGroupHeartbeatRequest,

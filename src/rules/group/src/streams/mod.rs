@@ -25,14 +25,14 @@ use crate::classic::{NEVER, Subscriptions, millis};
 use crate::decision::Decision;
 use crate::flat_map::FlatMap;
 use crate::text::Quoted;
-use crate::typed::{CommitKind, GroupType, Membership};
-pub use heartbeat::StreamsHeartbeatReply;
+use crate::membership::{CommitKind, GroupType, Membership};
 use layout::Layout;
 use member::{Member, Role, Task};
 use topology::Topology;
+pub(crate) use validate::validate;
 
 /// The member epoch of a request to join.
-const JOIN: i32 = 0;
+pub(crate) const JOIN: i32 = 0;
 /// The member epoch of a static member that has left and may come back.
 const AWAY: i32 = -2;
 /// The epoch of a new group and of its empty target. Members get it while the first assignment is delayed.
@@ -41,7 +41,7 @@ const FIRST_EPOCH: i32 = 1;
 const MEMBER_EPOCHS_SINCE: i16 = 9;
 
 /// Why a request is refused: Kafka's code, and a sentence.
-type Refusal = (ErrorCode, String);
+pub(crate) type Refusal = (ErrorCode, String);
 
 /// A streams group.
 #[derive(Clone, Debug)]

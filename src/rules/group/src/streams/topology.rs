@@ -23,7 +23,7 @@ pub(super) type Counts = BTreeMap<Str, i32>;
 
 /// A topology.
 #[derive(Clone, PartialEq, Debug)]
-pub(super) struct Topology {
+pub(crate) struct Topology {
     /// The subtopologies are in the order of their numbers, so upstream ones usually come first.
     pub value: StreamsGroupTopologyValue,
     /// The subtopology that reads each source or repartition topic.

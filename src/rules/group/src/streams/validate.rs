@@ -15,7 +15,7 @@ const TAGS_MAX: usize = 100;
 const TAG_BYTES_MAX: usize = 1024;
 
 /// Checks `request`, and returns its topology if it has one.
-pub(super) fn validate(request: &StreamsGroupHeartbeatRequest) -> Result<Option<Topology>, Refusal> {
+pub(crate) fn validate(request: &StreamsGroupHeartbeatRequest) -> Result<Option<Topology>, Refusal> {
     if let Some(problem) = malformed(request).map(str::to_owned).or_else(|| too_large(request)) {
         return Err((ErrorCode::InvalidRequest, problem));
     }

@@ -18,7 +18,8 @@ use milena_wire::messages::incremental_alter_configs_response::{
 use milena_wire::messages::partition_change_record::PartitionChangeRecord;
 use milena_wire::metadata_record::MetadataRecord;
 
-use super::{Decision, RECORDS_MAX, check_topic_name};
+use super::{Decision, RECORDS_MAX};
+use crate::topic_name::check_topic_name;
 use crate::api_error::ApiError;
 use crate::features::ELIGIBLE_LEADER_REPLICAS;
 use crate::image::{ConfigResource, Image, MIN_INSYNC_REPLICAS, Partition, Topic, ids};

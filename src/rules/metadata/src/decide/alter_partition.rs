@@ -13,7 +13,7 @@ use milena_wire::messages::alter_partition_response::{
 };
 use milena_wire::metadata_record::MetadataRecord;
 
-use super::leadership::online_directory;
+use crate::image::online_directory;
 use super::partition_change::{Change, Election};
 use super::reassignment::Assignment;
 use super::{Decision, check_broker_epoch};

@@ -17,7 +17,7 @@ use milena_wire::metadata_record::MetadataRecord;
 
 use super::Decision;
 use super::assignment::check_assignment;
-use super::leadership::online_directory;
+use crate::image::online_directory;
 use super::partition_change::{Change, Election};
 use super::reassignment::Assignment;
 use crate::api_error::ApiError;

@@ -14,7 +14,7 @@ use milena_wire::messages::assign_replicas_to_dirs_response::{
 use milena_wire::messages::partition_change_record::PartitionChangeRecord;
 use milena_wire::metadata_record::MetadataRecord;
 
-use super::leadership::{is_online, online_directory};
+use crate::image::{is_online, online_directory};
 use super::partition_change::{Change, Election};
 use super::reassignment::Assignment;
 use super::{Decision, check_broker_epoch};

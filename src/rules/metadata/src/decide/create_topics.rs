@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use milena_probe::{always, sometimes};
 use milena_security::acl::{Access, Operation, ResourceType};
 use milena_types::internal_topics::CLUSTER_METADATA;
-use milena_types::{ErrorCode, InvalidTopicName, TopicId, TopicName, Uuid};
+use milena_types::{ErrorCode, TopicId, TopicName, Uuid};
 use milena_wire::Str;
 use milena_wire::messages::clear_elr_record::ClearElrRecord;
 use milena_wire::messages::config_record::ConfigRecord;
@@ -25,6 +25,7 @@ use crate::features::ELIGIBLE_LEADER_REPLICAS;
 use crate::image::{ConfigResource, Image, MIN_INSYNC_REPLICAS, Partition, partition_record};
 use crate::mutation_quota::MutationQuota;
 use crate::settings::Settings;
+use crate::topic_name::check_topic_name;
 
 /// A request for more partitions is rejected as a whole.
 const PARTITIONS_MAX: usize = 10_000;
@@ -173,25 +174,6 @@ fn create_topic(
         ..Default::default()
     };
     Ok((records, result))
-}
-
-/// Checks a topic name. The error has Kafka's message.
-pub fn check_topic_name(name: &str) -> Result<TopicName, ApiError> {
-    TopicName::new(name).map_err(|illegal| {
-        let message = match illegal {
-            InvalidTopicName::Empty => "Topic name is invalid: the empty string is not allowed".to_owned(),
-            InvalidTopicName::Dots => format!("Topic name is invalid: '{name}' is not allowed"),
-            InvalidTopicName::TooLong(_) => format!(
-                "Topic name is invalid: the length of '{name}' is longer than the max allowed length {}",
-                TopicName::MAX_LENGTH
-            ),
-            InvalidTopicName::Character(_) => format!(
-                "Topic name is invalid: '{name}' contains one or more characters other than ASCII alphanumerics, \
-                 '.', '_' and '-'"
-            ),
-        };
-        ApiError::new(ErrorCode::InvalidTopicException, message)
-    })
 }
 
 fn check_name(image: &Image, name: &str) -> Result<TopicName, ApiError> {

@@ -12,7 +12,7 @@ use milena_wire::messages::partition_change_record::PartitionChangeRecord;
 use milena_wire::metadata_record::MetadataRecord;
 
 use super::Decision;
-use super::leadership::online_directory;
+use crate::image::online_directory;
 use super::partition_change::{Change, Election};
 use super::reassignment::Assignment;
 use crate::api_error::ApiError;

@@ -8,7 +8,7 @@ use milena_wire::metadata_record::MetadataRecord;
 use super::partition_change::{Change, Election};
 use super::reassignment::Assignment;
 use crate::features::ELIGIBLE_LEADER_REPLICAS;
-use crate::image::{Broker, Image, Partition, directory};
+use crate::image::{online_directory, Broker, Image, Partition, directory};
 use crate::settings::Settings;
 
 /// An event that changes the partitions of brokers.
@@ -137,24 +137,5 @@ fn may_lead(image: &Image, event: Event<'_>, replica: NodeId) -> bool {
     match event {
         Event::Unfenced(broker) if broker == replica => true,
         _ => !leaves_isr(event, replica) && image.is_active(replica),
-    }
-}
-
-/// Whether the log directory of `replica` for `partition` is online. A replica whose disk was replaced must
-/// not lead, because its log is empty (KAFKA-15495).
-pub fn online_directory(image: &Image, partition: &Partition, replica: NodeId) -> bool {
-    let (Some(dir), Some(broker)) = (partition.directory_of(replica), image.broker(replica)) else {
-        return false;
-    };
-    // if all replicas lost their logs, none of them lacks records that another one has
-    partition.is_emptied() || is_online(broker, dir)
-}
-
-/// Whether `dir` is online at `broker`, or may be.
-pub(super) fn is_online(broker: &Broker, dir: DirectoryId) -> bool {
-    match dir {
-        directory::MIGRATING | directory::UNASSIGNED => true,
-        directory::LOST | directory::EMPTIED => false,
-        dir => broker.log_dirs.is_empty() || broker.log_dirs.contains(&dir),
     }
 }

@@ -13,7 +13,7 @@ use super::Decision;
 use crate::api_error::ApiError;
 use crate::features::{METADATA_VERSION, UNREGISTER_CONTROLLER_SINCE};
 use crate::image::Image;
-use crate::state::Quorum;
+use crate::quorum::Quorum;
 
 /// Unregisters the controller.
 pub(crate) fn unregister_controller(

@@ -24,7 +24,7 @@ use crate::features::{
 };
 use crate::image::{BrokerFeature, ConfigResource, Image, MIN_INSYNC_REPLICAS, cluster_config, ids};
 use crate::settings::Settings;
-use crate::state::Quorum;
+use crate::quorum::Quorum;
 
 /// Kafka's upgrade types.
 const UPGRADE: i8 = 1;

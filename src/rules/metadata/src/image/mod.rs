@@ -1,6 +1,7 @@
 //! The image of a cluster: the state that the metadata log describes. Only `apply` changes it, and it must
 //! contain nothing that a restart could not rebuild.
 
+mod online;
 mod broker;
 mod check;
 mod configs;
@@ -14,12 +15,13 @@ use std::sync::Arc;
 
 use milena_types::{NodeId, Offset, PartitionIndex, ProducerId, TopicId, TopicName};
 
-use crate::decide::online_directory;
 use crate::features::{CORDONED_SINCE, DIRECTORIES_SINCE, METADATA_VERSION, TRANSACTIONS_SINCE};
 
 pub use broker::{Broker, BrokerFeature, Controller, Endpoint};
 pub use configs::ConfigResource;
 pub(crate) use configs::{MIN_INSYNC_REPLICAS, UNCLEAN_LEADER_ELECTION, cluster_config};
+pub(crate) use online::is_online;
+pub use online::online_directory;
 pub use partition::{LeaderRecovery, Partition, directory};
 pub(crate) use records::{ids, partition_record};
 use security::Security;

@@ -4,7 +4,7 @@ use milena_machine::Now;
 use milena_probe::{always, reachable, sometimes};
 use milena_types::{ErrorCode, HighWatermark, LeaderEpoch, Offset};
 
-use crate::answer::Parked;
+use crate::waiting::Parked;
 use crate::role::Role;
 use crate::{Action, Body, Fault, FetchOutcome, FetchRequest, LogEnd, Quorum};
 

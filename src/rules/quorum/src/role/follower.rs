@@ -5,8 +5,11 @@ use std::time::Duration;
 use milena_probe::always;
 use milena_types::{Instant, NodeId};
 
-use crate::event::MAX_REFUSALS;
 use crate::{ElectionState, Endpoint, SnapshotId};
+
+/// After this many refusals in a row the follower assumes that its leader has ended: 160 ms with Kafka's
+/// retry backoff.
+pub(crate) const MAX_REFUSALS: u32 = 8;
 
 /// A follower.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -12,7 +12,7 @@ use milena_types::Offset;
 use super::check_swap::SwapDirectory;
 use super::swap::{CLEANED, KINDS, SWAP, finish};
 use crate::LogError;
-use crate::log::failed;
+use crate::error::failed;
 use crate::names::{SegmentFile, base_of, join, segment_file};
 
 /// What to do with the files of a cleaning.

@@ -19,11 +19,11 @@ use milena_probe::{always, reachable};
 use milena_runtime::{Disk, File, io};
 use milena_types::Offset;
 
-use super::CleanError;
+use super::error::CleanError;
 use crate::Log;
 use crate::index::IndexFiles;
 use crate::names::{SegmentFile, join, segment_file};
-use crate::open::remove_segment;
+use crate::remove::remove_segment;
 use crate::segment::{Segment, SegmentIndex};
 use crate::txn_index::{AbortedTxn, TxnIndex};
 

@@ -6,12 +6,8 @@
 use milena_machine::Now;
 use milena_probe::sometimes;
 
-use crate::role::Role;
+use crate::role::{MAX_REFUSALS, Role};
 use crate::{Peer, Quorum};
-
-/// After this many refusals in a row the follower assumes that its leader has ended: 160 ms with Kafka's
-/// retry backoff.
-pub(crate) const MAX_REFUSALS: u32 = 8;
 
 impl Quorum {
     pub(super) fn on_refused(&mut self, correlation: u64, now: Now) {
