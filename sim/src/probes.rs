@@ -20,7 +20,7 @@ mod tests {
             (HEARTBEAT_LEFT_OUT, include_str!("../../src/server/broker/src/lifecycle.rs")),
             (DELAYING[0], include_str!("../../src/server/broker/src/handler/produce/mod.rs")),
             (DELAYING[1], include_str!("../../src/server/broker/src/replication/fetcher.rs")),
-            (VOTERS_CHANGE, include_str!("../../src/rules/quorum/src/change.rs")),
+            (VOTERS_CHANGE, include_str!("../../src/rules/quorum/src/membership/change.rs")),
             (TRUNCATION, include_str!("../../src/rules/quorum/src/fetch/take.rs")),
         ] {
             assert!(source.contains(&format!("!(\"{name}\")")), "{name}");

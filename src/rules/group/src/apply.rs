@@ -9,9 +9,9 @@ use milena_wire::messages::offset_commit_value::OffsetCommitValue;
 use crate::Record;
 use crate::classic::Classic;
 use crate::foreign::{Subject, TypedRecord};
+use crate::group::offsets::{Committed, from_legacy};
+use crate::group::typed::Typed;
 use crate::groups::Groups;
-use crate::offsets::{Committed, from_legacy};
-use crate::typed::Typed;
 
 impl Groups {
     /// Changes the hard state.

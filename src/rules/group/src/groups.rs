@@ -12,7 +12,7 @@ use milena_wire::Str;
 use crate::classic::NEVER;
 use crate::decision::{Decision, GroupsOutcome, Token};
 use crate::group::Group;
-use crate::offsets::EXPIRED_RECORDS_MAX;
+use crate::group::offsets::EXPIRED_RECORDS_MAX;
 use crate::{Cluster, FixedCluster, Record, Reply, Request, Settings};
 
 /// The most groups whose deadlines, or whose offsets, are checked at once. Requests are served in between.

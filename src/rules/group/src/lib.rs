@@ -6,7 +6,6 @@
 //!
 //! Requests and replies are Kafka's own messages. The shell resolves topic ids and checks that topics exist.
 
-mod membership;
 mod answer;
 mod apply;
 mod classic;
@@ -17,7 +16,7 @@ mod flat_map;
 mod foreign;
 mod group;
 mod groups;
-mod offsets;
+mod membership;
 mod record;
 mod request;
 mod settings;
@@ -26,7 +25,6 @@ mod subscription;
 #[cfg(test)]
 mod tests;
 mod text;
-mod typed;
 
 pub use cluster::{Client, Cluster, FixedCluster, TopicInfo};
 pub use decision::{GroupsOutcome, Token};

@@ -2,11 +2,10 @@
 
 use milena_types::{TopicId, TopicName};
 use milena_wire::Str;
-use milena_wire::messages::create_topics_request::CreatableTopic;
-use milena_wire::messages::streams_group_heartbeat_response::StreamsGroupHeartbeatResponse;
 use milena_wire::messages::consumer_group_describe_response::DescribedGroup as DescribedConsumerGroup;
 use milena_wire::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
 use milena_wire::messages::consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse;
+use milena_wire::messages::create_topics_request::CreatableTopic;
 use milena_wire::messages::delete_groups_response::DeletableGroupResult;
 use milena_wire::messages::describe_groups_response::DescribedGroup;
 use milena_wire::messages::heartbeat_request::HeartbeatRequest;
@@ -25,6 +24,7 @@ use milena_wire::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use milena_wire::messages::offset_fetch_response::OffsetFetchResponseGroup;
 use milena_wire::messages::streams_group_describe_response::DescribedGroup as DescribedStreamsGroup;
 use milena_wire::messages::streams_group_heartbeat_request::StreamsGroupHeartbeatRequest;
+use milena_wire::messages::streams_group_heartbeat_response::StreamsGroupHeartbeatResponse;
 use milena_wire::messages::sync_group_request::SyncGroupRequest;
 use milena_wire::messages::sync_group_response::SyncGroupResponse;
 

@@ -17,7 +17,7 @@ use milena_wire::messages::sync_group_request::{SyncGroupRequest, SyncGroupReque
 use milena_wire::{Str, encode};
 
 use crate::classic::Phase;
-use crate::offsets::Offsets;
+use crate::group::offsets::Offsets;
 use crate::{Caller, FixedCluster, Groups, GroupsOutcome, Record, Reply, Request, Settings, Token};
 
 mod administration;

@@ -14,8 +14,8 @@ use milena_wire::messages::describe_configs_response::{
     DescribeConfigsResourceResult, DescribeConfigsResponse, DescribeConfigsResult, DescribeConfigsSynonym,
 };
 
-use crate::topic_name::check_topic_name;
 use crate::image::{ConfigResource, Image};
+use crate::topic_name::check_topic_name;
 
 /// A request gets at most this many answers per resource, each for another selection of keys.
 const CHOICES_MAX: usize = 8;

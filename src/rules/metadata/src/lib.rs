@@ -20,8 +20,6 @@
 //! This crate must never do I/O, read a clock or draw a random number: time and entropy are parameters. Its
 //! only side effect is the audit log.
 
-mod topic_name;
-mod quorum;
 mod acls;
 mod api_error;
 mod api_versions;
@@ -37,6 +35,7 @@ mod image;
 mod mutation_quota;
 mod permissions;
 mod placement;
+mod quorum;
 mod requester;
 mod requests;
 mod scram_credentials;
@@ -45,14 +44,13 @@ mod settings;
 mod state;
 #[cfg(test)]
 mod tests;
+mod topic_name;
 
 pub use acls::{acls_disabled, describe_acls};
 pub use api_error::ApiError;
 pub use api_versions::{add_features, has_valid_software_names};
 pub use client_quotas::describe_client_quotas;
 pub use config_resources::list_config_resources;
-pub use topic_name::check_topic_name;
-pub use quorum::Quorum;
 pub use describe_configs::{describe_configs, dynamic};
 pub use features::{
     KRAFT_VERSION, METADATA_VERSION, SYNCS_BEFORE_ACK, check_initial_levels, initial_levels,
@@ -63,8 +61,10 @@ pub use image::{
     directory, online_directory,
 };
 pub use permissions::{check_api, check_config, cluster_operation};
+pub use quorum::Quorum;
 pub use requester::Requester;
 pub use requests::{Reply, Request};
 pub use scram_credentials::describe_scram_credentials;
 pub use settings::{ConfigRules, SecuritySettings, Settings, TokenRules, TopicConfigEntry};
 pub use state::{CommittedReply, Metadata, RequestInput, Token};
+pub use topic_name::check_topic_name;

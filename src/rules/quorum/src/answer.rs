@@ -3,11 +3,11 @@
 //! persisted before it is granted).
 
 use milena_probe::{always, reachable};
-use milena_types::{ErrorCode, Instant, NodeId, Offset};
+use milena_types::{ErrorCode, NodeId};
 
-use crate::waiting::{Held, Parked};
 use crate::role::Role;
-use crate::{Action, Body, ElectionState, Endpoint, LogEnd, Quorum, ReplicaKey, Response};
+use crate::state::waiting::{Held, Parked};
+use crate::{Action, Body, Endpoint, Quorum, Response};
 
 /// Upper limit for answers that wait for the disk, and for fetches that wait for new records. Each peer sends
 /// one request at a time, so a working quorum never reaches it. A peer whose request is dropped sends it

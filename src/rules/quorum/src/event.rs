@@ -1,10 +1,10 @@
 //! The events that a replica handles and the actions that it requests from its shell.
 
-use milena_types::{HighWatermark, Instant, LeaderEpoch, LogEndOffset, Offset};
+use milena_types::{HighWatermark, LeaderEpoch, LogEndOffset, Offset};
 
 use crate::{
-    ControlRecord, ElectionState, Endpoint, Fault, Leadership, LogEnd, Peer, Request, Response,
-    SnapshotId, Voters,
+    ControlRecord, ElectionState, Endpoint, Fault, Leadership, LogEnd, Peer, Request, Response, SnapshotId,
+    Voters,
 };
 
 /// An event for the replica.

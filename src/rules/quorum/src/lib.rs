@@ -11,34 +11,25 @@
 //! 4. A replica votes at most once per epoch, across restarts. A replica that hears from a leader rejects
 //!    pre-votes, so that a disconnected voter cannot depose a healthy leader (KIP-996).
 //!
-//! Structure: `event.rs` defines events and actions, `event/` handles one kind of event per file.
-//! `message.rs` defines the messages between replicas, `role.rs` and `role/` the roles. `transition.rs` says
-//! how roles change, `poll.rs` when. `state.rs` holds the state. Every other file implements one rule. This
-//! crate must never read a clock, draw a random number or do I/O: events carry the time, the shell provides a
-//! seed, and `metalog` does the I/O.
+//! Structure: `event.rs` defines events and actions, `message.rs` the messages between replicas. `state/` holds
+//! the state, `role/` the roles. `react/` handles one kind of event per file, with the rules in `elect/`,
+//! `fetch/` and `membership/`. This crate must never read a clock, draw a random number or do I/O: events carry
+//! the time, the shell provides a seed, and `metalog` does the I/O.
 
-mod react;
-mod waiting;
 mod answer;
-mod begin_epoch;
-mod change;
-mod connections;
 mod control;
 mod describe;
+mod elect;
 mod election;
-mod end_epoch;
 mod epochs;
 mod event;
 mod fault;
 mod fetch;
 mod jitter;
-mod join;
 mod leadership;
+mod membership;
 mod message;
-mod poll;
-mod pre_vote;
-mod remote_epoch;
-mod removal;
+mod react;
 mod role;
 mod setup;
 #[cfg(test)]
@@ -46,17 +37,12 @@ mod simulation;
 #[cfg(test)]
 mod sole_voter_tests;
 mod state;
-mod tally;
 mod timeouts;
-mod transition;
-mod upgrade;
-mod vote;
-mod vote_requests;
 mod voters;
-mod watermark;
 
 pub use control::ControlRecord;
 pub use describe::{Description, ReplicaProgress};
+pub use elect::transition::EPOCH_MAX;
 pub use election::{ElectionState, InvalidElection};
 pub use epochs::{EpochStarts, LogEnd};
 pub use event::{Action, Event};
@@ -69,5 +55,4 @@ pub use message::{
 pub use setup::{Setup, SetupError};
 pub use state::Quorum;
 pub use timeouts::Timeouts;
-pub use transition::EPOCH_MAX;
 pub use voters::{Endpoint, InvalidVoters, ReplicaKey, Voter, VoterSet, Voters, VotersOrigin};

@@ -11,7 +11,7 @@ use milena_types::{ErrorCode, HighWatermark, Instant, LeaderEpoch, NodeId, Offse
 use milena_wire::metadata_record::MetadataRecord;
 
 use crate::driver::Append;
-use crate::inbox::Inbox;
+use crate::driver::inbox::Inbox;
 use crate::peers::{Incoming, QuorumDescription, Reply};
 use crate::published::Published;
 use crate::{AppendError, MetaLogConfig, MetaLogError, MetaSubscription, Stopped, batches};

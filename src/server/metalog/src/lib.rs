@@ -2,16 +2,16 @@
 //! to subscribers in order.
 //!
 //! The quorum core makes the decisions; this crate does the I/O:
-//! 1. *Persist* (`quorum_state_writer.rs`): an election state is durable in `quorum-state` before the core
-//!    learns about it, and nothing that depends on it happens earlier.
-//! 2. *Send* (`peers.rs`, `messages.rs`): messages to other replicas leave through a port, after the state
-//!    they depend on is durable. This crate does not use the network itself. A sole voter sends nothing.
-//! 3. *Append* (`driver.rs`): each decision is one atomic batch in the leader's epoch. The core writes the
+//! 1. *Persist* (`driver/quorum_state_writer.rs`): an election state is durable in `quorum-state` before the
+//!    core learns about it, and nothing that depends on it happens earlier.
+//! 2. *Send* (`peers.rs`, `driver/messages.rs`): messages to other replicas leave through a port, after the
+//!    state they depend on is durable. This crate does not use the network itself. A sole voter sends nothing.
+//! 3. *Append* (`driver/`): each decision is one atomic batch in the leader's epoch. The core writes the
 //!    first batch of each epoch. A single task writes, so the core sees appends in log order.
 //! 4. *Sync*: every append goes to the committer. The core counts durable offsets only.
 //! 5. *Apply* (`subscription.rs`): each subscriber reads committed batches from the log at its own pace.
 //!    Batches are never skipped, repeated or queued.
-//! 6. *Snapshot* (KIP-630; `snapshots.rs`, `snapshot_policy.rs`): when a snapshot is due, the component that
+//! 6. *Snapshot* (KIP-630; `driver/snapshots.rs`, `snapshot/`): when a snapshot is due, the component that
 //!    holds the committed state offers it. A background task writes it. Once it is complete and durable, the
 //!    log start may move to the end of a snapshot. Replicas and readers that need deleted records start with
 //!    the newest snapshot.
@@ -33,23 +33,16 @@ mod bootstrap_records;
 mod config;
 mod driver;
 mod error;
-mod fetched;
 mod format;
 mod handle;
-mod inbox;
 mod log_reader;
-mod messages;
 pub mod names;
 mod peers;
 mod published;
 pub mod quorum_state;
-mod quorum_state_writer;
 mod rpc_port;
 mod serve;
 pub mod snapshot;
-mod snapshot_files;
-mod snapshot_policy;
-mod snapshots;
 mod space;
 mod start;
 mod subscription;
@@ -63,7 +56,7 @@ pub use handle::MetaLog;
 pub use peers::{Peers, QuorumDescription, QuorumPort, Reply, SendError};
 pub use rpc_port::{RpcPort, RpcPortConfig};
 pub use serve::{serve, supports};
-pub use snapshot_policy::SnapshotConfig;
+pub use snapshot::policy::SnapshotConfig;
 pub use subscription::{MetaEvent, MetaSubscription};
 
 pub use milena_quorum::{

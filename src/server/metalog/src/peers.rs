@@ -7,11 +7,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use milena_machine::Now;
 use milena_quorum::{Description, Endpoint, Peer, ReplicaKey, Request, Response, Timeouts, Voter, VoterSet};
-use milena_wire::metadata_record::MetadataRecord;
 use milena_runtime::BoxFuture;
 use milena_runtime::sync::oneshot;
 use milena_types::{ErrorCode, Offset, Timestamp};
-
+use milena_wire::metadata_record::MetadataRecord;
 
 /// Creates the records of a committed state.
 pub(crate) type Records = Box<dyn FnOnce() -> Vec<MetadataRecord> + Send>;

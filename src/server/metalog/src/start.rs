@@ -10,15 +10,16 @@ use milena_runtime::{Disk, Lane, Runtime, io, sync};
 use milena_types::{LeaderEpoch, Offset};
 
 use crate::config::{APPENDS_WAITING_MAX, INCOMING_WAITING_MAX};
+use crate::driver::inbox::Inbox;
+use crate::driver::messages::Messages;
+use crate::driver::quorum_state_writer::QuorumStateWriter;
+use crate::driver::snapshots::{Snapshots, restart_log_at};
 use crate::driver::{Driver, Uncommitted};
-use crate::inbox::Inbox;
-use crate::messages::Messages;
 use crate::peers::Peers;
 use crate::published::Published;
-use crate::quorum_state_writer::QuorumStateWriter;
-use crate::snapshot_policy::{SnapshotTrigger, StoredSnapshot};
-use crate::snapshots::{Snapshots, restart_log_at};
-use crate::{MetaLog, MetaLogConfig, MetaLogError, log_reader, names, quorum_state, snapshot_files, space};
+use crate::snapshot;
+use crate::snapshot::policy::{SnapshotTrigger, StoredSnapshot};
+use crate::{MetaLog, MetaLogConfig, MetaLogError, log_reader, names, quorum_state, space};
 
 impl MetaLog {
     /// Recovers the metadata log on `disk` and starts a sole voter. `points` are the recovery points of the
@@ -78,7 +79,7 @@ impl MetaLog {
                 .map_err(failed("moving the log to the end of a snapshot"))?;
         }
         check_end(&log, expected_end).map_err(failed("reading the log"))?;
-        if let Err(error) = snapshot_files::remove(disk, &obsolete).await {
+        if let Err(error) = snapshot::files::remove(disk, &obsolete).await {
             tracing::warn!(%error, "unfinished or obsolete metadata snapshots could not be deleted; the next start tries again");
         }
         let trigger = SnapshotTrigger::new(bytes_since, rt.now().monotonic);
@@ -211,7 +212,7 @@ struct ValidSnapshots {
 /// is skipped when an older one and the log hold the same records.
 async fn valid_snapshots(disk: &Arc<dyn Disk>, start: Offset) -> Result<ValidSnapshots, MetaLogError> {
     let failed = |error: io::Error| MetaLogError::io(disk.path(), "reading the snapshots", &error);
-    let (ids, mut obsolete) = snapshot_files::list(disk).await.map_err(failed)?;
+    let (ids, mut obsolete) = snapshot::files::list(disk).await.map_err(failed)?;
     let (mut snapshots, mut voters): (Vec<StoredSnapshot>, Option<Voters>) = (Vec::new(), None);
     for id in ids.into_iter().rev() {
         let path = names::checkpoint(id.end, id.epoch);
@@ -219,7 +220,7 @@ async fn valid_snapshots(disk: &Arc<dyn Disk>, start: Offset) -> Result<ValidSna
             obsolete.push(path);
             continue;
         }
-        match snapshot_files::read(disk, &path, id).await.map_err(failed)? {
+        match snapshot::files::read(disk, &path, id).await.map_err(failed)? {
             Ok((snapshot, contents)) => {
                 if snapshots.is_empty() {
                     voters = contents.voters;

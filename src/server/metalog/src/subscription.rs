@@ -14,7 +14,7 @@ use milena_types::{LeaderEpoch, Offset, Timestamp};
 use milena_wire::metadata_record::MetadataRecord;
 
 use crate::published::{Published, State};
-use crate::{MetaLogError, batches, log_reader, names, snapshot_files};
+use crate::{MetaLogError, batches, log_reader, names, snapshot};
 
 /// An event of a subscription.
 #[derive(Clone, PartialEq, Debug)]
@@ -169,7 +169,7 @@ impl MetaSubscription {
     /// Reads the snapshot `id`. `None` if it was deleted.
     async fn load(&self, id: SnapshotId) -> Result<Option<MetaEvent>, MetaLogError> {
         let path = names::checkpoint(id.end, id.epoch);
-        match snapshot_files::read(&self.disk, &path, id).await {
+        match snapshot::files::read(&self.disk, &path, id).await {
             Ok(Ok((_, contents))) => {
                 let (records, append_time) = (contents.records, contents.newest);
                 Ok(Some(MetaEvent::Snapshot { id, records, append_time }))

@@ -3,9 +3,8 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::Arc;
 
-use milena_probe::{always, reachable};
+use milena_probe::always;
 use milena_types::Offset;
 
 use crate::ReadError;

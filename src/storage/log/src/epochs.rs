@@ -6,7 +6,7 @@
 use milena_probe::always;
 use milena_types::{LeaderEpoch, Offset};
 
-use crate::checkpoint::{BadText, lines_of};
+use crate::files::checkpoint::{BadText, lines_of};
 
 /// A leader epoch and the first offset that was, or would be, appended in it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -1,8 +1,8 @@
 //! The log of one partition on a [`milena_runtime::Disk`], in Kafka's file formats.
 //!
-//! The rules are in pure modules (`epochs`, `producers`, `index`, `roll`, `recovery`, `damage`, and the text
-//! formats in `checkpoint`). The other modules (`log`, `append`, `open`, `view`, `commit`) do the I/O. A log
-//! has one writer, [`Log`]. Readers use an immutable [`LogView`] and never wait.
+//! A log has one writer, [`Log`] (`write/`), whose data the [`Committer`] syncs. Readers use an immutable
+//! [`LogView`] (`read/`) and never wait. `open/` recovers a log after a crash. The rules are in pure modules:
+//! [`epochs`], [`producers`], [`index`], [`roll`], [`retention`], [`recovery`] and [`damage`].
 //!
 //! # Durability
 //!
@@ -60,70 +60,41 @@
 //! One case stays ambiguous: a synced batch above the recovery point that is corrupted before recovery reads
 //! it. Frequent flushes of the recovery points make this window small.
 
-mod below_start;
-mod remove;
-mod fault;
-mod aborted;
-mod adopt;
-mod append;
-mod chain;
-pub mod checkpoint;
 pub mod clean;
-mod close;
 mod commit;
-mod compacted_transactions;
 mod config;
-pub mod copied;
-mod create;
 pub mod damage;
-pub mod deletion;
-mod deletion_queue;
+mod directory;
 pub mod epochs;
 mod error;
-mod follower_append;
-pub mod index;
+mod files;
+mod lifecycle;
 mod log;
-mod log_start;
-pub mod meta_properties;
 pub mod names;
-mod offset_checkpoint;
 mod open;
-pub mod partition_metadata;
 pub mod producers;
 mod read;
-mod rebuild;
-pub mod recovery;
-mod recovery_points;
-mod reindex;
-mod replace;
-mod replay;
-mod reserve;
-mod retain;
 pub mod retention;
-pub mod roll;
-mod scan;
 pub mod scrub;
 mod segment;
-mod snapshots;
-mod submission;
-mod timestamps;
-mod truncate;
-pub mod txn_index;
-mod unexpected_files;
-mod view;
-mod walk;
+mod write;
 
-pub use append::{Appended, OFFSET_MAX};
 pub use commit::{Committed, Committer};
 pub use config::LogConfig;
-pub use deletion_queue::{Deletion, DeletionQueue};
+pub use directory::deletion_queue::{Deletion, DeletionQueue};
+pub use directory::offset_checkpoint::{OffsetCheckpoint, UNREADABLE};
+pub use directory::recovery_points::RecoveryPoints;
+pub use directory::reserve::{RESERVE, RESERVE_BYTES, Reserve};
 pub use error::{AppendError, LogError, ReadError, SyncFailed, is_no_space};
+pub use files::{checkpoint, copied, meta_properties, partition_metadata};
+pub use lifecycle::deletion;
 pub use log::{Log, Unsynced};
-pub use log_start::below_start;
-pub use offset_checkpoint::{OffsetCheckpoint, UNREADABLE};
 pub use open::RecoveryReport;
-pub use recovery_points::RecoveryPoints;
-pub use reserve::{RESERVE, RESERVE_BYTES, Reserve};
-pub use retain::Retained;
+pub use open::recovery;
+pub use read::view::{FileSlice, LogView};
 pub use retention::Retention;
-pub use view::{FileSlice, LogView};
+pub use segment::{index, txn_index};
+pub use write::append::{Appended, OFFSET_MAX};
+pub use write::log_start::below_start;
+pub use write::retain::Retained;
+pub use write::roll;

@@ -1,5 +1,5 @@
-//! The writer of a log: its state, its simple queries, and fencing. The operations are in `create`, `open`,
-//! `append`, `truncate` and `close`.
+//! The writer of a log: its state, its simple queries, and fencing. The operations are in `write`, `open`
+//! and `lifecycle`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -11,10 +11,10 @@ use milena_runtime::{Disk, File, io};
 use milena_types::{LeaderEpoch, LogEndOffset, Offset, Timestamp, TopicId};
 
 use crate::damage::Damaged;
+use crate::directory::submission::{Submission, Writer};
 use crate::epochs::LeaderEpochs;
 use crate::producers::Producers;
 use crate::segment::Segment;
-use crate::submission::{Submission, Writer};
 use crate::{AppendError, LogConfig, LogError, LogView};
 
 /// The log of one partition, owned by its only writer.

@@ -1,4 +1,4 @@
-//! Decides which segments are deleted, by Kafka's retention rules. Pure; `retain.rs` does the I/O.
+//! Decides which segments are deleted, by Kafka's retention rules. Pure; `write/retain.rs` does the I/O.
 //!
 //! The oldest segments are deleted first, and none is skipped. Nothing at or above the bound (the high
 //! watermark or the last stable offset) is deleted. The rules apply in this order: segments below the log

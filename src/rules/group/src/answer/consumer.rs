@@ -8,7 +8,7 @@ use milena_wire::messages::consumer_group_heartbeat_request::ConsumerGroupHeartb
 use milena_wire::messages::consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse;
 
 use crate::consumer::{ID_BYTES_MAX, check_form};
-use crate::typed::Typed;
+use crate::group::typed::Typed;
 use crate::{Caller, Groups, GroupsOutcome};
 
 impl Groups {

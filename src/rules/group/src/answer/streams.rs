@@ -7,9 +7,9 @@ use milena_wire::messages::streams_group_describe_response::DescribedGroup;
 use milena_wire::messages::streams_group_heartbeat_request::StreamsGroupHeartbeatRequest;
 use milena_wire::messages::streams_group_heartbeat_response::StreamsGroupHeartbeatResponse;
 
+use crate::group::typed::Typed;
 use crate::membership::GroupType;
 use crate::streams::{JOIN, Refusal, validate};
-use crate::typed::Typed;
 use crate::{Caller, Groups, GroupsOutcome, StreamsHeartbeatReply};
 
 /// The most characters of a group id in a message, which must fit into a string of the protocol.

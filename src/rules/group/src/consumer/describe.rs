@@ -7,8 +7,8 @@ use milena_wire::messages::consumer_group_describe_response::{
 
 use super::record::by_topic;
 use super::{Consumer, Member, Partition};
-use crate::membership::Membership;
 use crate::Cluster;
+use crate::membership::Membership;
 
 impl Consumer {
     pub(crate) fn described(&self, group_id: Str, cluster: &dyn Cluster) -> DescribedGroup {

@@ -9,9 +9,8 @@ use milena_wire::messages::group_metadata_value::{GroupMetadataValue, MemberMeta
 
 use super::member::{Member, State, normalized};
 use super::{Consumer, embedded};
-use crate::classic::{CONSUMER, Classic};
+use crate::classic::{CONSUMER, Classic, group_tombstone};
 use crate::decision::Decision;
-use crate::classic::group_tombstone;
 use crate::membership::Membership;
 
 const MALFORMED: &str = "the embedded consumer protocol is malformed";

@@ -63,17 +63,18 @@ pub(crate) fn check_assignor(
 }
 
 /// Checks the regular expression of a member that does not leave, unless `group` uses it already.
-pub(crate) fn check_pattern(request: &ConsumerGroupHeartbeatRequest, group: Option<&Consumer>) -> Result<(), Refusal> {
-        if let Some(text) = request.subscribed_topic_regex.as_ref().filter(|_| request.member_epoch >= 0)
-            && !text.is_empty()
-            && !group.is_some_and(|group| group.index.patterns.contains_key(text))
-            && let Err(problem) = pattern::compile(text)
-        {
-            let message = format!(
-                "SubscribedTopicRegex {} is not a valid regular expression: {problem}.",
-                Quoted(text)
-            );
-            return Err((ErrorCode::InvalidRegularExpression, message));
-        }
+pub(crate) fn check_pattern(
+    request: &ConsumerGroupHeartbeatRequest,
+    group: Option<&Consumer>,
+) -> Result<(), Refusal> {
+    if let Some(text) = request.subscribed_topic_regex.as_ref().filter(|_| request.member_epoch >= 0)
+        && !text.is_empty()
+        && !group.is_some_and(|group| group.index.patterns.contains_key(text))
+        && let Err(problem) = pattern::compile(text)
+    {
+        let message =
+            format!("SubscribedTopicRegex {} is not a valid regular expression: {problem}.", Quoted(text));
+        return Err((ErrorCode::InvalidRegularExpression, message));
+    }
     Ok(())
 }

@@ -9,12 +9,12 @@ use milena_wire::messages::group_metadata_key::GroupMetadataKey;
 use milena_wire::messages::heartbeat_request::HeartbeatRequest;
 
 use super::Group;
+use super::typed::Typed;
 use crate::Caller;
 use crate::classic::Classic;
 use crate::consumer::{Consumer, Refusal, check_assignor, check_pattern};
 use crate::decision::Decision;
 use crate::membership::GroupType;
-use crate::typed::Typed;
 
 impl Group {
     /// The group, if it is a consumer group.

@@ -14,8 +14,8 @@ use milena_wire::messages::streams_group_topology_value::{Subtopology, TopicInfo
 use super::member::{Member, Role, Task, Tasks, to_lists};
 use super::topology::{Topology, inputs};
 use super::{Streams, assignor};
-use crate::membership::Membership;
 use crate::Cluster;
+use crate::membership::Membership;
 
 impl Streams {
     pub(crate) fn described(&self, group_id: Str, cluster: &dyn Cluster) -> DescribedGroup {

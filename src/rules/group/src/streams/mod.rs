@@ -24,8 +24,8 @@ use milena_wire::messages::streams_group_metadata_value::StreamsGroupMetadataVal
 use crate::classic::{NEVER, Subscriptions, millis};
 use crate::decision::Decision;
 use crate::flat_map::FlatMap;
-use crate::text::Quoted;
 use crate::membership::{CommitKind, GroupType, Membership};
+use crate::text::Quoted;
 use layout::Layout;
 use member::{Member, Role, Task};
 use topology::Topology;

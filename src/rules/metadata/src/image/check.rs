@@ -5,8 +5,7 @@ use std::collections::BTreeSet;
 
 use milena_types::{NodeId, PartitionIndex};
 
-use super::{ConfigResource, Image, Partition, Topic, metric_name};
-use super::online_directory;
+use super::{ConfigResource, Image, Partition, Topic, metric_name, online_directory};
 use crate::features::ELIGIBLE_LEADER_REPLICAS;
 
 /// Returns an error with this message unless the condition holds.

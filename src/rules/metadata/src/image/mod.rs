@@ -1,10 +1,10 @@
 //! The image of a cluster: the state that the metadata log describes. Only `apply` changes it, and it must
 //! contain nothing that a restart could not rebuild.
 
-mod online;
 mod broker;
 mod check;
 mod configs;
+mod online;
 mod partition;
 mod records;
 mod security;

@@ -4,8 +4,8 @@ use milena_machine::Now;
 use milena_probe::{always, reachable, sometimes};
 use milena_types::{ErrorCode, HighWatermark, LeaderEpoch, Offset};
 
-use crate::waiting::Parked;
 use crate::role::Role;
+use crate::state::waiting::Parked;
 use crate::{Action, Body, Fault, FetchOutcome, FetchRequest, LogEnd, Quorum};
 
 impl Quorum {

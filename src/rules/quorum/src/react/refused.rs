@@ -6,7 +6,7 @@
 use milena_machine::Now;
 use milena_probe::sometimes;
 
-use crate::role::{MAX_REFUSALS, Role};
+use crate::role::Role;
 use crate::{Peer, Quorum};
 
 impl Quorum {

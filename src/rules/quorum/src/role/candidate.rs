@@ -2,7 +2,7 @@
 
 use milena_types::{Instant, LeaderEpoch};
 
-use crate::tally::Tally;
+use super::tally::Tally;
 use crate::{ElectionState, ReplicaKey};
 
 /// A candidate.

@@ -7,8 +7,9 @@ use std::time::Duration;
 use milena_probe::{always, reachable};
 use milena_types::{HighWatermark, Instant, LeaderEpoch, NodeId, Offset};
 
+use super::watermark;
 use crate::timeouts::OBSERVER_SESSION;
-use crate::{ElectionState, ReplicaKey, Timeouts, Voter, VoterSet, watermark};
+use crate::{ElectionState, ReplicaKey, Timeouts, Voter, VoterSet};
 
 /// How many replicas besides the voters are tracked. Fetches of further replicas are answered but not
 /// tracked.

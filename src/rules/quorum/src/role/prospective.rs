@@ -4,7 +4,7 @@
 use milena_probe::always;
 use milena_types::Instant;
 
-use crate::tally::Tally;
+use super::tally::Tally;
 use crate::{ElectionState, Endpoint, ReplicaKey, VoterSet};
 
 /// A prospective candidate.

@@ -160,7 +160,7 @@ pub fn error_response(error: ErrorCode) -> WireResponse {
     WireResponse { error_code: error.code(), ..Default::default() }
 }
 
-/// Converts a response for the core. The offsets of its batches are filled in by `fetched.rs`.
+/// Converts a response for the core. The offsets of its batches are filled in by the driver.
 pub fn response_from_wire(context: Context, response: WireResponse) -> Result<Reply, ResponseError> {
     check_top_level(response.error_code)?;
     let topic = take_only(response.responses)?;

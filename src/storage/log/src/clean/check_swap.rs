@@ -11,7 +11,7 @@ use milena_types::Offset;
 
 use super::swap::SWAP;
 use crate::names::{DELETED_SUFFIX, SegmentFile, base_of, join, segment_file};
-use crate::scan::{Scan, Step};
+use crate::segment::scan::{Scan, Step};
 
 /// The file names in a log's directory.
 pub(super) struct SwapDirectory<'a> {

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use milena_batch::{Batch, BatchError, Codecs, Limits};
 use milena_probe::{always, reachable};
-use milena_runtime::{Disk, Open, Runtime, io};
+use milena_runtime::{Disk, Open, Runtime};
 use milena_types::{Offset, Timestamp};
 
 use super::error::CleanError;
@@ -25,13 +25,13 @@ use super::swap::NewSegment;
 use super::throttle::Throttle;
 use super::transactions::{Marker, Survey, Transactions};
 use super::{CleanRules, DirtySection, SegmentFacts, measure};
-use crate::chain::{Chain, Link};
-use crate::index::{BatchShape, OFFSET_ENTRY_LEN, TIME_ENTRY_LEN};
 use crate::names::{SegmentFile, join, segment_file};
-use crate::scan::{Scan, Step};
+use crate::read::chain::{Chain, Link};
+use crate::read::walk::Walk;
 use crate::segment::Segment;
-use crate::walk::Walk;
-use crate::{Log, LogView, ReadError};
+use crate::segment::index::{BatchShape, OFFSET_ENTRY_LEN, TIME_ENTRY_LEN};
+use crate::segment::scan::{Scan, Step};
+use crate::{Log, LogView};
 
 /// Bytes of batches that are filtered in one job.
 const CHUNK: usize = 1 << 20;

@@ -18,7 +18,7 @@ use milena_types::{Offset, ProducerEpoch, ProducerId, Timestamp};
 use super::keys::KeyOffsets;
 use super::transactions::{Marker, Transactions};
 use crate::producers::Producers;
-use crate::txn_index::AbortedTxn;
+use crate::segment::txn_index::AbortedTxn;
 
 /// The last batches of each producer.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]

@@ -21,11 +21,11 @@ use milena_types::Offset;
 
 use super::error::CleanError;
 use crate::Log;
-use crate::index::IndexFiles;
 use crate::names::{SegmentFile, join, segment_file};
-use crate::remove::remove_segment;
+use crate::segment::index::IndexFiles;
+use crate::segment::remove::remove_segment;
+use crate::segment::txn_index::{AbortedTxn, TxnIndex};
 use crate::segment::{Segment, SegmentIndex};
-use crate::txn_index::{AbortedTxn, TxnIndex};
 
 /// The suffix of a file that a cleaning writes.
 pub const CLEANED: &str = ".cleaned";

@@ -10,7 +10,7 @@ use milena_batch::{Batch, BatchError, BatchHeader, ControlRecordType, Limits, re
 use milena_probe::always;
 use milena_types::{Offset, ProducerId};
 
-use crate::txn_index::AbortedTxn;
+use crate::segment::txn_index::AbortedTxn;
 
 /// The meaning of a control batch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use milena_probe::always;
 use milena_types::{Offset, ProducerId};
 
-use crate::txn_index::AbortedTxn;
+use crate::segment::txn_index::AbortedTxn;
 
 /// The transactions of a log.
 #[derive(Clone, Debug, Default)]

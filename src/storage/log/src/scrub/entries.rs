@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 
 use milena_types::{Offset, Timestamp};
 
-use crate::index::{BatchShape, OffsetEntry, TimeEntry};
+use crate::segment::index::{BatchShape, OffsetEntry, TimeEntry};
 
 /// The index entries that were not checked yet.
 pub struct Entries {
@@ -85,7 +85,7 @@ impl Entries {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::index::IndexBuilder;
+    use crate::segment::index::IndexBuilder;
     use proptest::prelude::*;
 
     proptest! {

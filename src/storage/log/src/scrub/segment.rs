@@ -13,10 +13,10 @@ use milena_runtime::{File, io};
 use milena_types::Offset;
 
 use super::entries::Entries;
-use crate::chain::{Chain, Link};
 use crate::clean::TaskContext;
-use crate::index::{BatchShape, IndexBuilder, OffsetEntry, TimeEntry};
-use crate::scan::{Scan, Step};
+use crate::read::chain::{Chain, Link};
+use crate::segment::index::{BatchShape, IndexBuilder, OffsetEntry, TimeEntry};
+use crate::segment::scan::{Scan, Step};
 use crate::segment::{Segment, SegmentIndex};
 use crate::{Log, LogView};
 
@@ -189,7 +189,7 @@ impl Scrub {
                     return Ok(Some((header.base_offset, place as u32)));
                 }
             }
-            context.throttle.spent(context.runtime, crate::scan::CHUNK as u64).await;
+            context.throttle.spent(context.runtime, crate::segment::scan::CHUNK as u64).await;
         }
         Ok(None)
     }

@@ -1,0 +1,179 @@
+//! A group of any type with its offsets.
+
+mod heartbeat;
+pub(crate) mod offsets;
+pub(crate) mod typed;
+
+use milena_types::{ErrorCode, Instant, ProducerId};
+use milena_wire::Str;
+use milena_wire::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
+use milena_wire::messages::list_groups_response::ListedGroup;
+
+use crate::classic::{Classic, Join, NEVER, Phase, group_tombstone, join_error};
+use crate::decision::Decision;
+use crate::group::offsets::Offsets;
+use crate::group::typed::Typed;
+use crate::membership::{GroupType, Membership};
+
+/// A group. Clients that only commit offsets have one without members.
+#[derive(Clone, Debug)]
+pub(crate) struct Group {
+    pub id: Str,
+    pub classic: Classic,
+    /// The group, if it is of another type than the classic one.
+    pub typed: Option<Box<Typed>>,
+    /// Whether `classic` is ahead of the record that makes the group a classic one, which is about to be applied.
+    pub is_downgrading: bool,
+    pub offsets: Offsets,
+    /// When the index of deadlines lists the group.
+    pub listed_at: Instant,
+}
+
+impl Group {
+    /// An empty group.
+    pub(crate) fn new(id: Str) -> Group {
+        Group {
+            id,
+            classic: Classic::default(),
+            typed: None,
+            is_downgrading: false,
+            offsets: Offsets::default(),
+            listed_at: NEVER,
+        }
+    }
+
+    /// Whether the group can be forgotten.
+    pub(crate) fn is_unused(&self) -> bool {
+        self.typed.is_none() && self.offsets.is_empty() && self.classic.is_unused()
+    }
+
+    /// Whether the group is a share group, which has no offsets.
+    pub(crate) fn is_share(&self) -> bool {
+        self.typed.as_ref().is_some_and(|typed| typed.group_type() == GroupType::Share)
+    }
+
+    /// The offsets of the group in open transactions, with their producers.
+    pub(crate) fn pending_offsets(&self) -> impl Iterator<Item = (ProducerId, (Str, Str, i32))> {
+        let pending = self.offsets.pending();
+        pending.map(|(topic, partition, producer)| (*producer, (self.id.clone(), topic.clone(), *partition)))
+    }
+
+    /// No deadline of the group is earlier.
+    pub(crate) fn next_check(&self) -> Instant {
+        self.classic.next_check.min(self.typed.as_ref().map_or(NEVER, |typed| typed.next_check()))
+    }
+
+    /// Does what is due.
+    pub(crate) fn expire(&mut self, decision: &mut Decision<'_>) {
+        self.classic.expire(decision);
+        if let Some(typed) = &mut self.typed {
+            typed.expire(decision);
+        }
+    }
+
+    /// Checks the invariants. Returns the first contradiction.
+    pub(crate) fn check(&self) -> Result<(), String> {
+        self.classic.check()?;
+        self.typed.as_ref().map_or(Ok(()), |typed| typed.check())
+    }
+
+    /// Makes an empty classic group one of `group_type`, with the same offsets. Returns whether the group has that type
+    /// afterwards.
+    pub(crate) fn convert_empty(&mut self, decision: &mut Decision<'_>, group_type: GroupType) -> bool {
+        if self.typed.is_none() && self.classic.is_empty() {
+            if std::mem::take(&mut self.classic).is_recorded {
+                decision.write(group_tombstone(decision));
+            }
+            self.typed = Some(Box::new(Typed::new(group_type)));
+        }
+        self.typed.as_ref().is_some_and(|typed| typed.group_type() == group_type)
+    }
+
+    /// Handles a JoinGroup request. An empty group of another type becomes a classic one.
+    pub(crate) fn join(&mut self, decision: &mut Decision<'_>, join: Join) {
+        if let Some(group) = self.consumer().filter(|group| group.has_members()) {
+            let reply = group.classic_join(decision, &join);
+            return decision
+                .reply(join.token, reply.unwrap_or_else(|code| join_error(&join.request.member_id, code)));
+        }
+        if self.typed.as_ref().is_some_and(|typed| !typed.is_replaceable()) {
+            return decision.reply(join.token, join_error(&Str::new(), ErrorCode::InconsistentGroupProtocol));
+        }
+        self.classic.join(decision, join);
+        if let Some(typed) = self.typed.as_ref().filter(|_| !self.classic.is_empty()) {
+            typed.delete(decision);
+        }
+    }
+
+    /// Deletes the group with its offsets, unless it has members.
+    pub(crate) fn delete(&self, decision: &mut Decision<'_>) -> Result<(), ErrorCode> {
+        match &self.typed {
+            Some(typed) if typed.has_members() => return Err(ErrorCode::NonEmptyGroup),
+            // their state in another topic must be deleted first
+            Some(typed) if !typed.is_replaceable() => return Err(ErrorCode::UnsupportedVersion),
+            None if !self.classic.is_empty() => return Err(ErrorCode::NonEmptyGroup),
+            _ => {}
+        }
+        self.offsets.delete_all(decision);
+        match &self.typed {
+            Some(typed) => typed.delete(decision),
+            None => decision.write(group_tombstone(decision)),
+        }
+        Ok(())
+    }
+
+    /// The group in a list.
+    pub(crate) fn listed(&self) -> ListedGroup {
+        let protocol_type = match &self.typed {
+            Some(typed) => Str::from(typed.group_type().name()),
+            None => self.classic.protocol_type.clone().unwrap_or_default(),
+        };
+        ListedGroup {
+            group_id: self.id.clone(),
+            protocol_type,
+            group_state: Str::from(self.state()),
+            group_type: Str::from(self.type_name()),
+            ..ListedGroup::default()
+        }
+    }
+
+    /// Kafka's name of the state.
+    pub(crate) fn state(&self) -> &'static str {
+        match &self.typed {
+            Some(typed) => typed.state(),
+            None => self.classic.state(),
+        }
+    }
+
+    /// Kafka's name of the type.
+    pub(crate) fn type_name(&self) -> &'static str {
+        self.typed.as_ref().map_or("classic", |typed| typed.group_type().name())
+    }
+
+    /// Describes a classic group.
+    pub(crate) fn described(&self) -> DescribedGroup {
+        let group = &self.classic;
+        // the metadata of members belong to a protocol, which may change during a rebalance
+        let protocol = match group.phase {
+            Phase::Stable { .. } => group.protocol.clone().unwrap_or_default(),
+            _ => Str::new(),
+        };
+        let members = group.members().iter().map(|(member_id, member)| DescribedGroupMember {
+            member_id: member_id.clone(),
+            group_instance_id: member.instance_id.clone(),
+            client_id: member.client_id.clone(),
+            client_host: member.client_host.clone(),
+            member_metadata: member.metadata(&protocol).cloned().unwrap_or_default(),
+            member_assignment: member.assignment.clone(),
+            ..DescribedGroupMember::default()
+        });
+        DescribedGroup {
+            group_id: self.id.clone(),
+            group_state: Str::from(group.state()),
+            protocol_type: group.protocol_type.clone().unwrap_or_default(),
+            members: members.collect(),
+            protocol_data: protocol,
+            ..DescribedGroup::default()
+        }
+    }
+}

@@ -1,0 +1,259 @@
+//! Heartbeats and expired sessions: whether a broker is fenced, active or shutting down (KIP-631). A broker
+//! must never be unfenced before it has read its own registration.
+
+use milena_machine::Now;
+use milena_probe::{always, sometimes};
+use milena_types::{BrokerEpoch, DirectoryId, NodeId, Offset};
+use milena_wire::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
+use milena_wire::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
+use milena_wire::messages::broker_registration_change_record::BrokerRegistrationChangeRecord;
+use milena_wire::metadata_record::MetadataRecord;
+
+use crate::decide::partitions::leadership::{Event, partition_changes};
+use crate::decide::{Decision, check_broker_epoch};
+use crate::image::{Broker, Image};
+use crate::sessions::Sessions;
+use crate::settings::Settings;
+
+/// The state of a broker from the controller's view, with Kafka's names (`BrokerControlState`).
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum ControlState {
+    /// It must not serve.
+    Fenced,
+    /// It serves.
+    Unfenced,
+    /// It serves but leads nothing, until all brokers know the new leaders.
+    ControlledShutdown,
+    /// It may stop.
+    ShutdownNow,
+}
+
+/// Handles a heartbeat: moves leaderships away from failed directories, unfences a broker that has read its
+/// registration, moves leaderships away from a broker that wants to shut down, and tells it when it may stop.
+pub(crate) fn heartbeat(
+    image: &Image,
+    settings: &Settings,
+    sessions: &mut Sessions,
+    request: BrokerHeartbeatRequest,
+    now: Now,
+) -> (Decision, BrokerHeartbeatResponse) {
+    let first = match check_broker_epoch(image, NodeId(request.broker_id), BrokerEpoch(request.broker_epoch))
+    {
+        Ok(broker) => fail_directories(image, settings, broker, &request.offline_log_dirs),
+        Err(_) => Decision::nothing(),
+    };
+    if first.records.is_empty() {
+        return update_state(image, settings, sessions, request, now);
+    }
+    // the rest of the heartbeat must see the image without the failed directories (KAFKA-13173)
+    let mut after = image.clone();
+    for (offset, record) in (image.next_offset().0..).zip(&first.records) {
+        after.apply(record, Offset(offset));
+    }
+    let (mut rest, response) = update_state(&after, settings, sessions, request, now);
+    let mut decision = first;
+    decision.records.append(&mut rest.records);
+    decision.notes.append(&mut rest.notes);
+    (decision, response)
+}
+
+/// Removes replicas in newly failed directories from their ISRs and elects other leaders. A broker without
+/// any online directory stops by itself, but keeps its registered directories here, so that a failed one
+/// never counts as online.
+fn fail_directories(
+    image: &Image,
+    settings: &Settings,
+    broker: &Broker,
+    offline: &[DirectoryId],
+) -> Decision {
+    let mut decision = Decision::nothing();
+    let (failed, left): (Vec<DirectoryId>, Vec<DirectoryId>) =
+        broker.log_dirs.iter().copied().partition(|directory| offline.contains(directory));
+    if failed.is_empty() {
+        return decision;
+    }
+    sometimes!("a broker reported a failed directory");
+    for directory in &failed {
+        let changes = partition_changes(image, settings, Event::DirectoryFailed(broker.id, *directory));
+        let partitions = changes.len();
+        decision.records.extend(changes);
+        decision.note(format!(
+            "directory {directory} of broker {} failed; {partitions} partitions change",
+            broker.id
+        ));
+    }
+    if !left.is_empty() {
+        decision.records.push(MetadataRecord::BrokerRegistrationChange(BrokerRegistrationChangeRecord {
+            log_dirs: left,
+            ..change_of(broker)
+        }));
+    }
+    decision
+}
+
+fn update_state(
+    image: &Image,
+    settings: &Settings,
+    sessions: &mut Sessions,
+    mut request: BrokerHeartbeatRequest,
+    now: Now,
+) -> (Decision, BrokerHeartbeatResponse) {
+    let epoch = BrokerEpoch(request.broker_epoch);
+    let broker = match check_broker_epoch(image, NodeId(request.broker_id), epoch) {
+        Ok(broker) => broker,
+        Err(error) => {
+            let error_code = error.code.code();
+            return (Decision::nothing(), BrokerHeartbeatResponse { error_code, ..Default::default() });
+        }
+    };
+    // a broker without any online directory cannot serve
+    request.want_fence |= !broker.log_dirs.is_empty()
+        && broker.log_dirs.iter().all(|directory| request.offline_log_dirs.contains(directory));
+    let lowest_active = sessions.lowest_active_offset(image);
+    let session = sessions.get_mut(broker.id, epoch);
+    let present = match broker.fenced {
+        true => ControlState::Fenced,
+        false if session.shutdown_offset.is_some() => ControlState::ControlledShutdown,
+        false => ControlState::Unfenced,
+    };
+    let next = next_state(image, broker, present, session.shutdown_offset, lowest_active, &request);
+    let mut decision = Decision::nothing();
+    if next != present {
+        change_state(image, settings, broker, next, &mut decision);
+    }
+    if let Some(cordoned) = &request.cordoned_log_dirs
+        && image.supports_cordoned_dirs()
+        && broker.cordoned_log_dirs.as_ref() != Some(cordoned)
+        && cordoned.iter().all(|dir| broker.log_dirs.contains(dir))
+    {
+        decision.records.push(MetadataRecord::BrokerRegistrationChange(BrokerRegistrationChangeRecord {
+            cordoned_log_dirs: Some(cordoned.clone()),
+            ..change_of(broker)
+        }));
+    }
+    // the heartbeat proves that the process is alive
+    (session.last_contact, session.has_heartbeat, session.has_ended) = (Some(now.monotonic), true, false);
+    session.metadata_offset = Offset(request.current_metadata_offset);
+    let fenced = matches!(next, ControlState::Fenced | ControlState::ShutdownNow);
+    if fenced {
+        session.shutdown_offset = None;
+    } else if next == ControlState::ControlledShutdown && session.shutdown_offset.is_none() {
+        session.shutdown_offset = Some(image.next_offset().plus(decision.records.len() as i64 - 1));
+    }
+    let response = BrokerHeartbeatResponse {
+        is_caught_up: has_caught_up(broker, &request),
+        is_fenced: fenced,
+        should_shut_down: next == ControlState::ShutdownNow,
+        ..Default::default()
+    };
+    (decision, response)
+}
+
+/// Fences all brokers of `expired` in one decision, so that none of them becomes the leader of another one's
+/// partitions (KAFKA-13173).
+pub(crate) fn fence_expired(image: &Image, settings: &Settings, expired: &[NodeId]) -> Decision {
+    sometimes!("a broker's session expired");
+    sometimes!("sessions of several brokers expired at once", expired.len() > 1);
+    let mut decision = Decision::nothing();
+    decision.records = partition_changes(image, settings, Event::Inactive(expired));
+    let partitions = decision.records.len();
+    for id in expired {
+        let broker = image.broker(*id).expect("only registered brokers have sessions");
+        always!(!broker.fenced, "a fenced broker has no session that can expire");
+        decision.records.push(fence(broker));
+        decision.note(format!("broker {id} is fenced because its session expired"));
+    }
+    decision.note(format!("{partitions} partitions change because of expired sessions"));
+    decision
+}
+
+fn fence(broker: &Broker) -> MetadataRecord {
+    let change = BrokerRegistrationChangeRecord { fenced: 1, ..change_of(broker) };
+    MetadataRecord::BrokerRegistrationChange(change)
+}
+
+fn has_caught_up(broker: &Broker, request: &BrokerHeartbeatRequest) -> bool {
+    request.current_metadata_offset >= broker.registered_at.0
+}
+
+fn next_state(
+    image: &Image,
+    broker: &Broker,
+    present: ControlState,
+    shutdown_offset: Option<Offset>,
+    lowest_active: Option<Offset>,
+    request: &BrokerHeartbeatRequest,
+) -> ControlState {
+    let leads = || {
+        let mut partitions = image.topics.values().flat_map(|topic| topic.partitions.values());
+        partitions.any(|partition| partition.leader == Some(broker.id))
+    };
+    match present {
+        ControlState::Fenced if request.want_shut_down => ControlState::ShutdownNow,
+        // a heartbeat from before the shutdown may arrive late, and must not make a stopping broker a leader
+        ControlState::Fenced if broker.in_controlled_shutdown => ControlState::Fenced,
+        ControlState::Fenced if !request.want_fence && has_caught_up(broker, request) => {
+            ControlState::Unfenced
+        }
+        ControlState::Fenced => ControlState::Fenced,
+        ControlState::Unfenced if request.want_fence && request.want_shut_down => ControlState::ShutdownNow,
+        ControlState::Unfenced if request.want_fence => ControlState::Fenced,
+        ControlState::Unfenced if request.want_shut_down && leads() => ControlState::ControlledShutdown,
+        ControlState::Unfenced if request.want_shut_down => ControlState::ShutdownNow,
+        ControlState::Unfenced => ControlState::Unfenced,
+        // until all active brokers have read the new leaders
+        ControlState::ControlledShutdown if leads() => ControlState::ControlledShutdown,
+        ControlState::ControlledShutdown => match lowest_active {
+            Some(lowest) if shutdown_offset.is_some_and(|offset| offset > lowest) => {
+                ControlState::ControlledShutdown
+            }
+            _ => ControlState::ShutdownNow,
+        },
+        ControlState::ShutdownNow => ControlState::ShutdownNow,
+    }
+}
+
+fn change_state(
+    image: &Image,
+    settings: &Settings,
+    broker: &Broker,
+    next: ControlState,
+    decision: &mut Decision,
+) {
+    let change = change_of(broker);
+    let records = &mut decision.records;
+    match next {
+        ControlState::Fenced | ControlState::ShutdownNow => {
+            // if it was already fenced, nothing changes
+            if !broker.fenced {
+                records.extend(partition_changes(image, settings, Event::Inactive(&[broker.id])));
+                records.push(fence(broker));
+            }
+        }
+        ControlState::Unfenced => {
+            sometimes!("a broker was unfenced");
+            let change = BrokerRegistrationChangeRecord { fenced: -1, ..change };
+            records.push(MetadataRecord::BrokerRegistrationChange(change));
+            records.extend(partition_changes(image, settings, Event::Unfenced(broker.id)));
+            let partitions = records.len() - 1;
+            decision.note(format!("broker {} is unfenced; {partitions} partitions change", broker.id));
+        }
+        ControlState::ControlledShutdown => {
+            sometimes!("a broker began its controlled shutdown");
+            if !broker.in_controlled_shutdown {
+                let change = BrokerRegistrationChangeRecord { in_controlled_shutdown: 1, ..change };
+                records.push(MetadataRecord::BrokerRegistrationChange(change));
+            }
+            records.extend(partition_changes(image, settings, Event::Inactive(&[broker.id])));
+            decision.note(format!("broker {} starts a controlled shutdown", broker.id));
+        }
+    }
+}
+
+fn change_of(broker: &Broker) -> BrokerRegistrationChangeRecord {
+    BrokerRegistrationChangeRecord {
+        broker_id: broker.id.get(),
+        broker_epoch: broker.epoch.get(),
+        ..Default::default()
+    }
+}

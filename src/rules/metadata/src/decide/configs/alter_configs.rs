@@ -1,0 +1,347 @@
+//! IncrementalAlterConfigs (KIP-339). Each resource is changed completely or not at all, independently of the
+//! others. It must never write a combination of values that a topic does not allow.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use milena_probe::sometimes;
+use milena_security::acl::{self, Access};
+use milena_types::ErrorCode;
+use milena_wire::Str;
+use milena_wire::messages::clear_elr_record::ClearElrRecord;
+use milena_wire::messages::config_record::ConfigRecord;
+use milena_wire::messages::incremental_alter_configs_request::{
+    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+};
+use milena_wire::messages::incremental_alter_configs_response::{
+    AlterConfigsResourceResponse, IncrementalAlterConfigsResponse,
+};
+use milena_wire::messages::partition_change_record::PartitionChangeRecord;
+use milena_wire::metadata_record::MetadataRecord;
+
+use crate::api_error::ApiError;
+use crate::decide::{Decision, RECORDS_MAX};
+use crate::features::ELIGIBLE_LEADER_REPLICAS;
+use crate::image::{ConfigResource, Image, MIN_INSYNC_REPLICAS, Partition, Topic, ids};
+use crate::permissions::check_config;
+use crate::settings::Settings;
+use crate::topic_name::check_topic_name;
+
+/// The maximum length of a value, as in Kafka: old versions of DescribeConfigs cannot return longer ones.
+const VALUE_BYTES_MAX: usize = i16::MAX as usize;
+
+/// The wire value of [`Operation::Set`].
+pub(super) const SET: i8 = 0;
+/// The wire value of [`Operation::Delete`].
+pub(super) const DELETE: i8 = 1;
+
+/// An operation on a configuration key.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Operation {
+    Set,
+    Delete,
+    /// Adds items to a list, unless it has them.
+    Append,
+    /// Removes items from a list.
+    Subtract,
+}
+
+impl Operation {
+    fn of(number: i8) -> Result<Operation, ApiError> {
+        Ok(match number {
+            SET => Operation::Set,
+            DELETE => Operation::Delete,
+            2 => Operation::Append,
+            3 => Operation::Subtract,
+            other => return Err(invalid_request(format!("Unknown operations type {other}"))),
+        })
+    }
+
+    fn name(self) -> &'static str {
+        match self {
+            Operation::Set => "SET",
+            Operation::Delete => "DELETE",
+            Operation::Append => "APPEND",
+            Operation::Subtract => "SUBTRACT",
+        }
+    }
+}
+
+/// Changes each resource that can be changed.
+pub(crate) fn alter_configs(
+    image: &Image,
+    settings: &Settings,
+    access: &Access,
+    request: IncrementalAlterConfigsRequest,
+) -> (Decision, IncrementalAlterConfigsResponse) {
+    let mut decision = Decision::nothing();
+    let mut responses = Vec::with_capacity(request.resources.len());
+    let mut seen = BTreeMap::new();
+    for resource in &request.resources {
+        *seen.entry((resource.resource_type, resource.resource_name.clone())).or_insert(0) += 1;
+    }
+    for resource in &request.resources {
+        let times = seen[&(resource.resource_type, resource.resource_name.clone())];
+        let altered = match times {
+            1 => alter(image, settings, access, resource),
+            _ => Err(invalid_request("Each resource must appear at most once.".to_owned())),
+        };
+        responses.push(match altered {
+            Ok(records) => {
+                decision.records.extend(records);
+                answer(resource, None)
+            }
+            Err(error) => answer(resource, Some(&error)),
+        });
+    }
+    if decision.records.len() > RECORDS_MAX {
+        sometimes!("a request for too many changes of configuration was refused");
+        let message = "Excessively large number of changes per request.";
+        let error = ApiError::new(ErrorCode::PolicyViolation, message);
+        responses = request.resources.iter().map(|resource| answer(resource, Some(&error))).collect();
+        decision = Decision::nothing();
+    }
+    if request.validate_only {
+        decision = Decision::nothing();
+    }
+    (decision, IncrementalAlterConfigsResponse { responses, ..Default::default() })
+}
+
+/// The result for one resource.
+pub(crate) fn answer(
+    resource: &AlterConfigsResource,
+    error: Option<&ApiError>,
+) -> AlterConfigsResourceResponse {
+    AlterConfigsResourceResponse {
+        error_code: error.map_or(ErrorCode::None, |error| error.code).code(),
+        error_message: error.and_then(ApiError::text),
+        resource_type: resource.resource_type,
+        resource_name: resource.resource_name.detached(),
+        ..Default::default()
+    }
+}
+
+fn invalid_request(message: String) -> ApiError {
+    ApiError::new(ErrorCode::InvalidRequest, message)
+}
+
+fn alter(
+    image: &Image,
+    settings: &Settings,
+    access: &Access,
+    resource: &AlterConfigsResource,
+) -> Result<Vec<MetadataRecord>, ApiError> {
+    check_form(resource)?;
+    check_config(access, acl::Operation::AlterConfigs, resource.resource_type, &resource.resource_name)?;
+    match resource.resource_type {
+        ConfigResource::TOPIC => alter_topic(image, settings, resource),
+        ConfigResource::BROKER => alter_broker(image, settings, resource),
+        ConfigResource::GROUP => alter_group(image, settings, resource),
+        8 | 16 => Err(invalid_request(
+            "Only configurations of topics, brokers and groups can be altered.".to_owned(),
+        )),
+        other => Err(invalid_request(format!("Unknown resource type {other}"))),
+    }
+}
+
+/// Rejects values that are too long for responses.
+pub(crate) fn check_size(value: &str) -> Result<(), ApiError> {
+    if value.len() <= VALUE_BYTES_MAX {
+        return Ok(());
+    }
+    let message = format!(
+        "The configuration value cannot be added because it exceeds the maximum value size of {VALUE_BYTES_MAX} bytes."
+    );
+    Err(ApiError::new(ErrorCode::InvalidConfig, message))
+}
+
+/// The overrides of the resource after the change.
+fn altered(
+    settings: &Settings,
+    before: &BTreeMap<String, String>,
+    resource: &AlterConfigsResource,
+) -> Result<BTreeMap<String, String>, ApiError> {
+    let mut after = before.clone();
+    for config in &resource.configs {
+        let value = new_value(settings, after.get(config.name.as_str()), config)?;
+        value.iter().try_for_each(|value| check_size(value))?;
+        match value {
+            Some(value) => drop(after.insert(config.name.to_string(), value)),
+            None => drop(after.remove(config.name.as_str())),
+        }
+    }
+    Ok(after)
+}
+
+fn alter_topic(
+    image: &Image,
+    settings: &Settings,
+    resource: &AlterConfigsResource,
+) -> Result<Vec<MetadataRecord>, ApiError> {
+    let name = &resource.resource_name;
+    let before = image.topic_overrides(name);
+    let after = altered(settings, before, resource)?;
+    // Kafka checks the values before it checks whether the topic exists
+    if name.is_empty() {
+        return Err(invalid_request("Default topic resources are not allowed.".to_owned()));
+    }
+    check_topic_name(name)?;
+    let checked = settings.rules.check_topic_change(before, &after);
+    checked.map_err(|message| ApiError::new(ErrorCode::InvalidConfig, message))?;
+    let Some(topic) = image.topic(name) else {
+        let message = format!("The topic '{name}' does not exist.");
+        return Err(ApiError::new(ErrorCode::UnknownTopicOrPartition, message));
+    };
+    sometimes!("a topic's configuration was altered", after != *before);
+    Ok(records(image, resource, before, &after, &[topic]))
+}
+
+/// Changes the configuration of a group, which need not exist (KIP-848).
+fn alter_group(
+    image: &Image,
+    settings: &Settings,
+    resource: &AlterConfigsResource,
+) -> Result<Vec<MetadataRecord>, ApiError> {
+    if resource.resource_name.is_empty() {
+        return Err(invalid_request("Default group resources are not allowed.".to_owned()));
+    }
+    let before = image.overrides(&ConfigResource::group(&resource.resource_name));
+    let after = altered(settings, before, resource)?;
+    let checked = settings.rules.check_group_change(before, &after);
+    checked.map_err(|message| ApiError::new(ErrorCode::InvalidConfig, message))?;
+    Ok(records(image, resource, before, &after, &[]))
+}
+
+/// Changes the configuration of one broker, or with an empty name the default of all brokers (KIP-226).
+fn alter_broker(
+    image: &Image,
+    settings: &Settings,
+    resource: &AlterConfigsResource,
+) -> Result<Vec<MetadataRecord>, ApiError> {
+    let name = resource.resource_name.as_str();
+    if !name.is_empty() && name.parse::<i32>().is_err() {
+        return Err(invalid_request("Unable to parse broker name as a base 10 number.".to_owned()));
+    }
+    let own = ConfigResource { kind: ConfigResource::BROKER, name: name.to_owned() };
+    let before = image.overrides(&own);
+    let after = altered(settings, before, resource)?;
+    if image.feature(ELIGIBLE_LEADER_REPLICAS) > 0 {
+        check_min_insync_replicas(resource, &after)?;
+    }
+    let is_new = |(key, value): &(&String, &String)| before.get(*key) != Some(*value);
+    let changed = after.iter().filter(is_new).map(|(key, value)| (key.clone(), value.clone())).collect();
+    settings.rules.check_broker(&changed).map_err(invalid_request)?;
+    sometimes!("a broker's configuration was altered", after != *before);
+    let topics: Vec<&Topic> = image.topics().collect();
+    Ok(records(image, resource, before, &after, &topics))
+}
+
+/// Eligible leader replicas need one `min.insync.replicas` that all nodes know (KIP-966).
+fn check_min_insync_replicas(
+    resource: &AlterConfigsResource,
+    after: &BTreeMap<String, String>,
+) -> Result<(), ApiError> {
+    let is_named = resource.configs.iter().any(|config| config.name.as_str() == MIN_INSYNC_REPLICAS);
+    let message = match resource.resource_name.is_empty() {
+        false => "Broker-level min.insync.replicas cannot be altered while ELR is enabled.",
+        true if after.contains_key(MIN_INSYNC_REPLICAS) => return Ok(()),
+        true => "Cluster-level min.insync.replicas cannot be removed while ELR is enabled.",
+    };
+    if is_named { Err(ApiError::new(ErrorCode::InvalidConfig, message)) } else { Ok(()) }
+}
+
+/// Checks that apply to all resource types.
+fn check_form(resource: &AlterConfigsResource) -> Result<(), ApiError> {
+    let mut names = BTreeSet::new();
+    if !resource.configs.iter().all(|config| names.insert(config.name.as_str())) {
+        return Err(invalid_request("Error due to duplicate config keys".to_owned()));
+    }
+    let is_null = |config: &&AlterableConfig| {
+        config.value.is_none() && Operation::of(config.config_operation) != Ok(Operation::Delete)
+    };
+    let nulls: Vec<&str> =
+        resource.configs.iter().filter(is_null).map(|config| config.name.as_str()).collect();
+    match nulls.is_empty() {
+        true => Ok(()),
+        false => Err(invalid_request(format!("Null value not supported for : {}", nulls.join(", ")))),
+    }
+}
+
+/// The value of a key after the change; `None` if it is deleted.
+fn new_value(
+    settings: &Settings,
+    current: Option<&String>,
+    config: &AlterableConfig,
+) -> Result<Option<String>, ApiError> {
+    let operation = Operation::of(config.config_operation)?;
+    let given = config.value.as_deref().unwrap_or_default();
+    match operation {
+        Operation::Set => return Ok(Some(given.to_owned())),
+        Operation::Delete => return Ok(None),
+        Operation::Append | Operation::Subtract => {}
+    }
+    let name = config.name.as_str();
+    let Some(default) = settings.rules.list_default(name) else {
+        let message = format!("Can't {} to key {name} because its type is not LIST.", operation.name());
+        return Err(ApiError::new(ErrorCode::InvalidConfig, message));
+    };
+    let parts = current.map_or(default, String::clone);
+    let mut parts: Vec<&str> = parts.split(',').filter(|part| !part.is_empty()).collect();
+    for item in given.split(',') {
+        let at = parts.iter().position(|part| *part == item);
+        match (operation, at) {
+            (Operation::Append, None) => parts.push(item),
+            (Operation::Subtract, Some(at)) => drop(parts.remove(at)),
+            _ => {}
+        }
+    }
+    Ok(Some(parts.join(",")))
+}
+
+/// One record for each changed key. `topics` are those whose `min.insync.replicas` may change.
+fn records(
+    image: &Image,
+    resource: &AlterConfigsResource,
+    before: &BTreeMap<String, String>,
+    after: &BTreeMap<String, String>,
+    topics: &[&Topic],
+) -> Vec<MetadataRecord> {
+    let names: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
+    let changed = names.into_iter().filter(|name| before.get(*name) != after.get(*name));
+    let mut records = Vec::new();
+    let mut has_new_min_isr = false;
+    for name in changed {
+        has_new_min_isr |= name == MIN_INSYNC_REPLICAS;
+        records.push(MetadataRecord::Config(ConfigRecord {
+            resource_type: resource.resource_type,
+            resource_name: resource.resource_name.detached(),
+            name: Str::copy_from(name),
+            value: after.get(name).map(|value| Str::copy_from(value)),
+            ..Default::default()
+        }));
+    }
+    // the ELR depends on min.insync.replicas, so a new value clears it (KIP-966); an empty name stands for
+    // all topics
+    if has_new_min_isr && image.feature(ELIGIBLE_LEADER_REPLICAS) > 0 {
+        let clear = ClearElrRecord { topic_name: resource.resource_name.detached(), ..Default::default() };
+        records.push(MetadataRecord::ClearElr(clear));
+        records.extend(topics.iter().copied().flat_map(restored_elr));
+    }
+    records
+}
+
+/// Restores the ELR of partitions with an empty ISR: since it became empty, nothing was committed, so those
+/// replicas stay eligible under any `min.insync.replicas`.
+fn restored_elr(topic: &Topic) -> impl Iterator<Item = MetadataRecord> {
+    let has_elr = |partition: &Partition| !partition.elr.is_empty() || !partition.last_known_elr.is_empty();
+    let is_kept = move |partition: &Partition| partition.isr.is_empty() && has_elr(partition);
+    let kept = topic.partitions.iter().filter(move |(_, partition)| is_kept(partition));
+    kept.map(|(index, partition)| {
+        MetadataRecord::PartitionChange(PartitionChangeRecord {
+            partition_id: index.get(),
+            topic_id: topic.id,
+            eligible_leader_replicas: Some(ids(&partition.elr)),
+            last_known_elr: Some(ids(&partition.last_known_elr)),
+            ..Default::default()
+        })
+    })
+}

@@ -1,0 +1,246 @@
+//! CreateTopics. Each topic is created completely or not at all, independently of the others. It must never
+//! use a name or an id twice.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use milena_probe::{always, sometimes};
+use milena_security::acl::{Access, Operation, ResourceType};
+use milena_types::internal_topics::CLUSTER_METADATA;
+use milena_types::{ErrorCode, TopicId, TopicName, Uuid};
+use milena_wire::Str;
+use milena_wire::messages::clear_elr_record::ClearElrRecord;
+use milena_wire::messages::config_record::ConfigRecord;
+use milena_wire::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
+use milena_wire::messages::create_topics_response::{
+    CreatableTopicConfigs, CreatableTopicResult, CreateTopicsResponse,
+};
+use milena_wire::messages::topic_record::TopicRecord;
+use milena_wire::metadata_record::MetadataRecord;
+
+use crate::api_error::ApiError;
+use crate::decide::Decision;
+use crate::decide::configs::alter_configs::check_size;
+use crate::decide::partitions::assignment::{fill_elr, new_partitions, partition_count};
+use crate::features::ELIGIBLE_LEADER_REPLICAS;
+use crate::image::{ConfigResource, Image, MIN_INSYNC_REPLICAS, Partition, partition_record};
+use crate::mutation_quota::MutationQuota;
+use crate::settings::Settings;
+use crate::topic_name::check_topic_name;
+
+/// A request for more partitions is rejected as a whole.
+const PARTITIONS_MAX: usize = 10_000;
+
+/// Creates each topic that can be created. `entropy` has at least three numbers per topic.
+pub(crate) fn create_topics(
+    image: &Image,
+    settings: &Settings,
+    (access, quota): (&Access, &mut MutationQuota<'_>),
+    request: CreateTopicsRequest,
+    entropy: &[u64],
+) -> (Decision, CreateTopicsResponse) {
+    always!(
+        entropy.len() >= 3 * request.topics.len(),
+        "too little entropy for {} topics",
+        request.topics.len()
+    );
+    let may_create_all = access.allows_cluster(Operation::Create);
+    let denial = |topic: &CreatableTopic| {
+        let checked = || access.check(Operation::Create, ResourceType::Topic, &topic.name).err();
+        if may_create_all { None } else { checked() }
+    };
+    let denials: Vec<Option<ErrorCode>> = request.topics.iter().map(denial).collect();
+    let allowed = request.topics.iter().zip(&denials).filter(|(_, denial)| denial.is_none());
+    let requested: usize = allowed.map(|(topic, _)| partition_count(settings, topic)).sum();
+    if requested > PARTITIONS_MAX {
+        sometimes!("a request for too many partitions was refused");
+        let message = "Excessively large number of partitions per request.";
+        let error = ApiError::new(ErrorCode::PolicyViolation, message);
+        let topics = request.topics.iter().map(|topic| failed_topic(&topic.name, &error)).collect();
+        return (Decision::nothing(), CreateTopicsResponse { topics, ..Default::default() });
+    }
+    let duplicates = duplicate_names(&request);
+    let mut decision = Decision::nothing();
+    let mut ids = BTreeSet::new();
+    let mut topics = Vec::with_capacity(request.topics.len());
+    for ((topic, denial), entropy) in request.topics.iter().zip(denials).zip(entropy.chunks_exact(3)) {
+        if duplicates.contains(&topic.name) || topic.name == CLUSTER_METADATA {
+            continue;
+        }
+        if let Some(code) = denial {
+            topics.push(failed_topic(&topic.name, &ApiError::new(code, "Authorization failed.")));
+            continue;
+        }
+        let id = fresh_id(image, &mut ids, entropy[0], entropy[1]);
+        topics.push(match create_topic(image, settings, quota, topic, id, entropy[2]) {
+            Ok((records, result)) => {
+                decision.records.extend(records);
+                visible_part(access, result)
+            }
+            Err(error) => failed_topic(&topic.name, &error),
+        });
+    }
+    let duplicate = ApiError::new(ErrorCode::InvalidRequest, "Duplicate topic name.");
+    topics.extend(duplicates.iter().map(|name| failed_topic(name, &duplicate)));
+    let asks_for_metadata = request.topics.iter().any(|topic| topic.name == CLUSTER_METADATA);
+    if asks_for_metadata && !duplicates.contains(CLUSTER_METADATA) {
+        let message = format!("Creation of internal topic {CLUSTER_METADATA} is prohibited.");
+        let error = ApiError::new(ErrorCode::InvalidRequest, message);
+        topics.push(failed_topic(&Str::from(CLUSTER_METADATA), &error));
+    }
+    if request.validate_only {
+        decision = Decision::nothing();
+    }
+    let throttle_time_ms = quota.throttle_time_ms();
+    (decision, CreateTopicsResponse { topics, throttle_time_ms, ..Default::default() })
+}
+
+/// Leaves out the configuration of a new topic, unless the client may describe it (KIP-525).
+fn visible_part(access: &Access, result: CreatableTopicResult) -> CreatableTopicResult {
+    if access.allows(Operation::DescribeConfigs, ResourceType::Topic, &result.name) {
+        return result;
+    }
+    CreatableTopicResult {
+        topic_config_error_code: ErrorCode::TopicAuthorizationFailed.code(),
+        num_partitions: -1,
+        replication_factor: -1,
+        configs: Some(Vec::new()),
+        ..result
+    }
+}
+
+/// The result of a topic that was not created.
+pub(crate) fn failed_topic(name: &Str, error: &ApiError) -> CreatableTopicResult {
+    CreatableTopicResult {
+        name: name.detached(),
+        error_code: error.code.code(),
+        error_message: error.text(),
+        num_partitions: -1,
+        replication_factor: -1,
+        configs: Some(Vec::new()),
+        ..Default::default()
+    }
+}
+
+fn duplicate_names(request: &CreateTopicsRequest) -> BTreeSet<Str> {
+    let mut seen = BTreeSet::new();
+    let again = request.topics.iter().filter(|topic| !seen.insert(&topic.name));
+    again.map(|topic| topic.name.clone()).collect()
+}
+
+/// An id that no topic has. Random ids practically never collide; if they do, the next free one is used.
+fn fresh_id(image: &Image, taken: &mut BTreeSet<TopicId>, high: u64, low: u64) -> TopicId {
+    let candidates = (0..).map(|step| Uuid::from_entropy(high, low.wrapping_add(step)));
+    let mut free = candidates.filter(|id| image.topic_by_id(*id).is_none() && !taken.contains(id));
+    let id = free.next().expect("there are more ids than topics");
+    always!(!id.is_reserved() && !id.is_zero(), "{id} is reserved");
+    taken.insert(id);
+    id
+}
+
+fn create_topic(
+    image: &Image,
+    settings: &Settings,
+    quota: &mut MutationQuota<'_>,
+    topic: &CreatableTopic,
+    id: TopicId,
+    seed: u64,
+) -> Result<(Vec<MetadataRecord>, CreatableTopicResult), ApiError> {
+    let name = check_name(image, &topic.name)?;
+    let overrides = check_overrides(settings, topic)?;
+    let mut partitions = new_partitions(image, settings, topic, seed)?;
+    quota.take(partitions.len())?;
+    let min_insync_replicas = overrides.get(MIN_INSYNC_REPLICAS).and_then(|value| value.trim().parse().ok());
+    let min_insync_replicas = min_insync_replicas.unwrap_or_else(|| image.min_insync_replicas(name.as_str()));
+    fill_elr(image, min_insync_replicas, &mut partitions);
+    always!(!partitions.is_empty(), "a topic has partitions");
+    let records = records_of(image, &name, id, &overrides, &partitions);
+    let effective = settings.rules.effective_topic(&overrides, image.cluster_overrides());
+    let configs = effective.into_iter().map(|entry| CreatableTopicConfigs {
+        name: Str::from(entry.name),
+        value: entry.value.filter(|_| !entry.sensitive).map(Str::from),
+        read_only: false,
+        config_source: entry.source as i8,
+        is_sensitive: entry.sensitive,
+        ..Default::default()
+    });
+    let result = CreatableTopicResult {
+        name: Str::from(&name),
+        topic_id: id,
+        error_code: ErrorCode::None.code(),
+        error_message: None,
+        num_partitions: partitions.len() as i32,
+        replication_factor: partitions[0].replicas.len() as i16,
+        configs: Some(configs.collect()),
+        ..Default::default()
+    };
+    Ok((records, result))
+}
+
+fn check_name(image: &Image, name: &str) -> Result<TopicName, ApiError> {
+    let legal = check_topic_name(name)?;
+    // Kafka checks for the same name first, because the name also collides with itself
+    if image.topic(name).is_some() {
+        return Err(ApiError::new(ErrorCode::TopicAlreadyExists, format!("Topic '{name}' already exists.")));
+    }
+    if let Some(other) = image.metric_collision(name) {
+        let message = format!("Topic '{name}' collides with existing topic: {other}");
+        return Err(ApiError::new(ErrorCode::InvalidTopicException, message));
+    }
+    Ok(legal)
+}
+
+fn check_overrides(
+    settings: &Settings,
+    topic: &CreatableTopic,
+) -> Result<BTreeMap<String, String>, ApiError> {
+    let invalid = |message: String| ApiError::new(ErrorCode::InvalidConfig, message);
+    let nulls: Vec<&str> = topic
+        .configs
+        .iter()
+        .filter(|config| config.value.is_none())
+        .map(|config| config.name.as_str())
+        .collect();
+    if !nulls.is_empty() {
+        return Err(invalid(format!("Null value not supported for topic configs: {}", nulls.join(","))));
+    }
+    let set = topic
+        .configs
+        .iter()
+        .filter_map(|config| config.value.as_ref().map(|value| (config.name.to_string(), value.to_string())));
+    let overrides: BTreeMap<String, String> = set.collect();
+    overrides.values().try_for_each(|value| check_size(value))?;
+    settings.rules.check_topic(&overrides).map_err(invalid)?;
+    Ok(overrides)
+}
+
+/// The records in Kafka's order: topic, configuration, partitions.
+fn records_of(
+    image: &Image,
+    name: &TopicName,
+    id: TopicId,
+    overrides: &BTreeMap<String, String>,
+    partitions: &[Partition],
+) -> Vec<MetadataRecord> {
+    let topic = TopicRecord { name: Str::from(name), topic_id: id, ..Default::default() };
+    let mut records = vec![MetadataRecord::Topic(topic)];
+    records.extend(overrides.iter().map(|(key, value)| {
+        MetadataRecord::Config(ConfigRecord {
+            resource_type: ConfigResource::TOPIC,
+            resource_name: Str::from(name),
+            name: Str::copy_from(key),
+            value: Some(Str::copy_from(value)),
+            ..Default::default()
+        })
+    }));
+    // the ELR depends on min.insync.replicas, so a new value clears it (KIP-966)
+    if overrides.contains_key(MIN_INSYNC_REPLICAS) && image.feature(ELIGIBLE_LEADER_REPLICAS) > 0 {
+        let clear = ClearElrRecord { topic_name: Str::from(name), ..Default::default() };
+        records.push(MetadataRecord::ClearElr(clear));
+    }
+    let partitions = (0..).zip(partitions);
+    records.extend(
+        partitions
+            .map(|(index, partition)| MetadataRecord::Partition(partition_record(id, index, partition))),
+    );
+    records
+}

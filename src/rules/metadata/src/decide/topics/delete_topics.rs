@@ -1,0 +1,143 @@
+//! DeleteTopics, by name or by id. It must never delete another topic that got the same name, nor reveal
+//! a topic to a client that may not describe it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use milena_security::acl::{Access, Operation, ResourceType};
+use milena_types::{ErrorCode, TopicId};
+use milena_wire::Str;
+use milena_wire::messages::delete_topics_request::DeleteTopicsRequest;
+use milena_wire::messages::delete_topics_response::{DeletableTopicResult, DeleteTopicsResponse};
+use milena_wire::messages::remove_topic_record::RemoveTopicRecord;
+use milena_wire::metadata_record::MetadataRecord;
+
+use crate::api_error::ApiError;
+use crate::decide::Decision;
+use crate::image::{Image, Topic};
+use crate::mutation_quota::MutationQuota;
+use crate::permissions::denied;
+use crate::settings::Settings;
+
+/// Kafka's messages for unknown topics.
+const UNKNOWN_NAME: &str = "This server does not host this topic-partition.";
+const UNKNOWN_ID: &str = "This server does not host this topic ID.";
+
+/// Deletes each topic that can be deleted. Each has its own result.
+pub(crate) fn delete_topics(
+    image: &Image,
+    settings: &Settings,
+    (access, quota): (&Access, &mut MutationQuota<'_>),
+    request: DeleteTopicsRequest,
+) -> (Decision, DeleteTopicsResponse) {
+    let mut responses = Vec::new();
+    let mut names = BTreeMap::new();
+    let mut ids = BTreeMap::new();
+    for name in &request.topic_names {
+        *names.entry(name.clone()).or_insert(0) += 1;
+    }
+    for topic in &request.topics {
+        match &topic.name {
+            None if topic.topic_id.is_zero() => responses.push(failure(
+                None,
+                TopicId::ZERO,
+                ErrorCode::InvalidRequest,
+                "Neither topic name nor id were specified.",
+            )),
+            None => *ids.entry(topic.topic_id).or_insert(0) += 1,
+            Some(name) if topic.topic_id.is_zero() => *names.entry(name.clone()).or_insert(0) += 1,
+            Some(name) => responses.push(failure(
+                Some(name),
+                topic.topic_id,
+                ErrorCode::InvalidRequest,
+                "You may not specify both topic name and topic id.",
+            )),
+        }
+    }
+    let access = if access.allows_cluster(Operation::Delete) { &Access::OPEN } else { access };
+    let mut deletion = Deletion { image, settings, access, quota, removed: BTreeSet::new() };
+    // a topic that the request names twice is not deleted, so the names come first
+    let by_name: Vec<_> =
+        names.iter().map(|(name, times)| deletion.by_name(name, *times, &mut ids)).collect();
+    responses.extend(ids.into_iter().map(|(id, times)| deletion.by_id(id, times)));
+    responses.extend(by_name);
+    let throttle_time_ms = deletion.quota.throttle_time_ms();
+    let record = |topic_id| MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id, ..Default::default() });
+    (
+        Decision::of(deletion.removed.into_iter().map(record).collect()),
+        DeleteTopicsResponse { responses, throttle_time_ms, ..Default::default() },
+    )
+}
+
+struct Deletion<'a, 'q> {
+    image: &'a Image,
+    settings: &'a Settings,
+    access: &'a Access,
+    quota: &'a mut MutationQuota<'q>,
+    removed: BTreeSet<TopicId>,
+}
+
+impl Deletion<'_, '_> {
+    /// Takes the topic out of `ids` if it is there as well.
+    fn by_name(&mut self, name: &Str, times: u32, ids: &mut BTreeMap<TopicId, u32>) -> DeletableTopicResult {
+        if times > 1 {
+            return failure(Some(name), TopicId::ZERO, ErrorCode::InvalidRequest, "Duplicate topic name.");
+        }
+        let checked = self.check(Operation::Describe, name).and_then(|()| {
+            let unknown = || ApiError::new(ErrorCode::UnknownTopicOrPartition, UNKNOWN_NAME);
+            let topic = self.image.topic(name).ok_or_else(unknown)?;
+            self.check(Operation::Delete, name).map(|()| topic)
+        });
+        match checked {
+            Err(error) => failure(Some(name), TopicId::ZERO, error.code, &error.message),
+            Ok(topic) if ids.remove(&topic.id).is_some() => {
+                let message = "The provided topic name maps to an ID that was already supplied.";
+                failure(Some(name), topic.id, ErrorCode::InvalidRequest, message)
+            }
+            Ok(topic) => self.remove(topic),
+        }
+    }
+
+    fn by_id(&mut self, id: TopicId, times: u32) -> DeletableTopicResult {
+        if times > 1 {
+            return failure(None, id, ErrorCode::InvalidRequest, "Duplicate topic id.");
+        }
+        let Some(topic) = self.image.topic_by_id(id) else {
+            return failure(None, id, ErrorCode::UnknownTopicId, UNKNOWN_ID);
+        };
+        let name = Str::from(&topic.name);
+        match self.check(Operation::Delete, &name) {
+            Ok(()) => self.remove(topic),
+            Err(error) => {
+                let is_visible = self.access.allows(Operation::Describe, ResourceType::Topic, &name);
+                failure(is_visible.then_some(&name), id, error.code, &error.message)
+            }
+        }
+    }
+
+    fn check(&self, operation: Operation, name: &str) -> Result<(), ApiError> {
+        self.access.check(operation, ResourceType::Topic, name).map_err(denied)
+    }
+
+    fn remove(&mut self, topic: &Topic) -> DeletableTopicResult {
+        let (name, topic_id) = (Str::from(&topic.name), topic.id);
+        if !self.settings.delete_topics {
+            let message = "Topic deletion is disabled.";
+            return failure(Some(&name), topic_id, ErrorCode::TopicDeletionDisabled, message);
+        }
+        if let Err(error) = self.quota.take(topic.partitions.len()) {
+            return failure(Some(&name), topic_id, error.code, &error.message);
+        }
+        self.removed.insert(topic_id);
+        DeletableTopicResult { name: Some(name), topic_id, ..Default::default() }
+    }
+}
+
+fn failure(name: Option<&Str>, topic_id: TopicId, code: ErrorCode, message: &str) -> DeletableTopicResult {
+    DeletableTopicResult {
+        name: name.map(Str::detached),
+        topic_id,
+        error_code: code.code(),
+        error_message: Some(Str::copy_from(message)),
+        ..Default::default()
+    }
+}

@@ -1,0 +1,203 @@
+//! The role changes of a replica:
+//!
+//! ```text
+//!                       fetch timeout                 vote durable      leadership durable
+//! follower ───────────────► prospective ─► candidate ───────► leader ───────► first batch appended: leads
+//!   ▲   ▲  ◄─ pre-vote lost ─┘   ▲  ▲ (pre-vote) │ epoch + 1      │
+//!   │   │                        │  └── timeout ──┘                │ cut off from the majority, or the node stops
+//!   │   └── a leader is known ── unattached ◄── epoch + 1 ── resigned
+//!   └────────── a leader is known, from every role but leader ───────┘
+//! ```
+//!
+//! From every role a replica becomes unattached when it learns of a higher epoch. Two steps raise the epoch: a prospective
+//! replica becomes candidate, or a resigned leader learns of no successor in time. Every change of the election state is
+//! persisted before the replica acts on it.
+
+use milena_machine::Now;
+use milena_probe::{always, reachable};
+use milena_types::{ErrorCode, LeaderEpoch, NodeId};
+
+use crate::role::tally::Tally;
+use crate::role::{Candidate, Follower, Leader, Prospective, Resigned, Role, Unattached};
+use crate::{Action, ElectionState, Endpoint, Quorum, ReplicaKey};
+
+/// The highest epoch that a replica enters, so that a bad epoch from a peer cannot cause an overflow.
+pub const EPOCH_MAX: LeaderEpoch = LeaderEpoch(i32::MAX - 2);
+/// Elections never raise the epoch this far in practice.
+const MAX_EXPECTED_EPOCH: i32 = 1 << 30;
+/// An epoch may exceed the limit above, or this replica's own epoch, by this much. A replica that missed that
+/// many elections can still catch up.
+const MAX_EPOCH_JUMP: i32 = 1 << 20;
+
+/// Whether a replica in epoch `own` accepts an epoch reported by a peer. Otherwise a single message could use
+/// up all epochs, and no leader could be elected again.
+pub(crate) fn is_plausible(reported: LeaderEpoch, own: LeaderEpoch) -> bool {
+    let highest = own.get().max(MAX_EXPECTED_EPOCH).saturating_add(MAX_EPOCH_JUMP).min(EPOCH_MAX.get());
+    reported.get() <= highest
+}
+
+impl Quorum {
+    /// Enters `epoch` without a leader to follow; at most the leader's id is known. A running election
+    /// timeout is kept, so that a series of new epochs does not postpone the election forever.
+    pub(crate) fn become_unattached(
+        &mut self,
+        epoch: LeaderEpoch,
+        leader: Option<NodeId>,
+        now: Now,
+        actions: &mut Vec<Action>,
+    ) {
+        always!(epoch > self.epoch() || self.role.leader_endpoints().is_empty());
+        let waits_on = match &self.role {
+            Role::Prospective(role) => !role.tally.is_lost(&self.voters.set),
+            Role::Unattached(_) | Role::Candidate(_) | Role::Resigned(_) => true,
+            Role::Leader(_) | Role::Follower(_) => false,
+        };
+        let fresh = self.election_deadline(now.monotonic);
+        let deadline = match self.role.election_deadline() {
+            Some(deadline) if waits_on && self.may_be_candidate() => Some(deadline),
+            _ => fresh,
+        };
+        let voted = if epoch == self.epoch() { self.needed_state().voted } else { None };
+        let election = ElectionState { epoch, leader, voted };
+        self.become_role(Role::Unattached(Unattached { election, deadline }), actions);
+    }
+
+    /// Votes for `candidate` in the current epoch and restarts the election timeout, to give the candidate
+    /// time to win.
+    pub(crate) fn grant_vote(&mut self, candidate: ReplicaKey, now: Now, actions: &mut Vec<Action>) {
+        always!(candidate.id != self.local.id, "a replica does not send its vote to itself");
+        let deadline = self.election_deadline(now.monotonic);
+        let election = ElectionState { voted: Some(candidate), ..self.needed_state() };
+        always!(election.leader.is_none(), "no vote is granted in an epoch that has a leader");
+        let next = match &self.role {
+            Role::Unattached(_) => Role::Unattached(Unattached { election, deadline }),
+            Role::Prospective(_) => {
+                let (local, set) = (self.local, &self.voters.set);
+                Role::Prospective(Prospective::new(election, Vec::new(), local, set, deadline))
+            }
+            other => unreachable!("invariant broken: a vote granted by {other:?}"),
+        };
+        self.become_role(next, actions);
+    }
+
+    /// Follows `leader`.
+    pub(crate) fn become_follower(
+        &mut self,
+        epoch: LeaderEpoch,
+        leader: NodeId,
+        endpoints: Vec<Endpoint>,
+        now: Now,
+        actions: &mut Vec<Action>,
+    ) {
+        let voted = if epoch == self.epoch() { self.needed_state().voted } else { None };
+        let election = ElectionState { epoch, leader: Some(leader), voted };
+        let deadline = now.monotonic.after(self.timeouts.fetch);
+        self.become_role(Role::Follower(Follower::new(election, endpoints, Some(deadline))), actions);
+    }
+
+    /// Starts a pre-vote.
+    pub(crate) fn become_prospective(&mut self, now: Now, actions: &mut Vec<Action>) {
+        let deadline = self.election_deadline(now.monotonic);
+        // A sole voter drops an earlier leader's endpoints here. A replica that resigned has none.
+        let endpoints = self.role.leader_endpoints().to_vec();
+        let election = self.needed_state();
+        let next = Prospective::new(election, endpoints, self.local, &self.voters.set, deadline);
+        self.become_role(Role::Prospective(next), actions);
+    }
+
+    /// The pre-vote failed: follow the known leader again, or wait for one.
+    pub(crate) fn end_pre_vote(&mut self, now: Now, actions: &mut Vec<Action>) {
+        let Role::Prospective(role) = &mut self.role else {
+            unreachable!("invariant broken: only a prospective replica gives up");
+        };
+        let (election, endpoints) = (role.election, std::mem::take(&mut role.endpoints));
+        match election.leader {
+            Some(leader) if !endpoints.is_empty() => {
+                self.become_follower(election.epoch, leader, endpoints, now, actions);
+            }
+            leader => self.become_unattached(election.epoch, leader, now, actions),
+        }
+    }
+
+    /// Becomes a candidate in the next epoch.
+    pub(crate) fn become_candidate(&mut self, now: Now, actions: &mut Vec<Action>) {
+        let epoch = self.epoch().next();
+        always!(epoch <= EPOCH_MAX);
+        let deadline = self.election_deadline(now.monotonic);
+        self.become_role(Role::Candidate(Candidate { epoch, tally: Tally::default(), deadline }), actions);
+    }
+
+    /// Won the election.
+    pub(crate) fn become_leader(&mut self, tally: &Tally, now: Now, actions: &mut Vec<Action>) {
+        always!(tally.is_won(&self.voters.set), "a leader is elected by a majority");
+        let granting = tally.granted().clone();
+        let (epoch, end) = (self.epoch(), self.durable_end);
+        let leader = Leader::new(epoch, granting, end, now.monotonic, &self.timeouts);
+        self.become_role(Role::Leader(leader), actions);
+    }
+
+    /// Resigns and lists its preferred successors.
+    pub(crate) fn become_resigned(&mut self, now: Now, actions: &mut Vec<Action>) {
+        let preferred = self.successors();
+        let deadline = self.resigned_deadline(now.monotonic);
+        let unacknowledged = preferred.iter().map(|key| key.id).collect();
+        let epoch = self.epoch();
+        reachable!("quorum: a leader resigned");
+        self.become_role(Role::Resigned(Resigned { epoch, deadline, unacknowledged, preferred }), actions);
+    }
+
+    /// Changes to the role `next` and persists the election state that it needs.
+    pub(crate) fn become_role(&mut self, next: Role, actions: &mut Vec<Action>) {
+        let (before, after) = (self.needed_state(), next.election(self.local));
+        always!(before.may_become(&after), "{before:?} cannot become {after:?}");
+        match &next {
+            Role::Leader(leader) => {
+                always!(
+                    leader.epoch > self.initial_epoch,
+                    "an earlier incarnation may have led {}",
+                    leader.epoch
+                );
+                always!(self.durable.voted == Some(self.local), "the leader's own vote is not durable");
+            }
+            Role::Candidate(_) => always!(after.epoch > before.epoch, "a candidate raises the epoch"),
+            _ => {}
+        }
+        let led = matches!(&self.role, Role::Leader(_));
+        // when only the vote changed, requests in flight are still valid
+        let stays = after.epoch == before.epoch
+            && std::mem::discriminant(&self.role) == std::mem::discriminant(&next);
+        if !stays {
+            self.connections.reset_all();
+        }
+        self.leader_high_watermark = None;
+        self.role = next;
+        if after != before {
+            actions.push(Action::Persist(after));
+        }
+        if led {
+            // while this replica led, it did not track whether the previous leader is alive
+            self.last_leader = None;
+            self.release_parked(actions);
+            self.end_change(ErrorCode::NotLeaderOrFollower, actions);
+            self.end_removal(actions);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_single_message_cannot_use_up_the_epochs() {
+        let own = LeaderEpoch(7);
+        assert!(!is_plausible(EPOCH_MAX, own) && !is_plausible(LeaderEpoch(i32::MAX), own));
+        let reported =
+            (0..31).map(|bit| LeaderEpoch(1 << bit)).filter(|reported| is_plausible(*reported, own)).max();
+        let reported = reported.expect("some epochs are accepted");
+        assert!(EPOCH_MAX.get() - reported.get() > 1 << 29, "{reported:?} leaves too few elections");
+        // a replica that missed that many elections can still catch up
+        assert!(is_plausible(LeaderEpoch(reported.get() + 100_000), own));
+        assert!(is_plausible(EPOCH_MAX, LeaderEpoch(EPOCH_MAX.get() - 1)));
+    }
+}

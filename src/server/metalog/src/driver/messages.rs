@@ -1,0 +1,229 @@
+//! The driver's messages to and from other replicas: passes their requests and responses to the core, sends
+//! the core's requests, and changes the log as a follower's core demands. Messages leave in the order of the
+//! core's actions.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use bytes::Bytes;
+use milena_log::LogError;
+use milena_probe::{always, sometimes};
+use milena_quorum::{Body, Endpoint, Event, FetchOutcome, LogEnd, Peer, Request, Response};
+use milena_runtime::Lane;
+use milena_runtime::sync::{mpsc, oneshot};
+use milena_types::Offset;
+
+use super::fetched::{FetchedBatch, LogTail, validate};
+use crate::config::{FETCHES_PENDING_MAX, PENDING_MAX};
+use crate::driver::Driver;
+use crate::peers::{Incoming, Peers, QuorumDescription, Reply, SendError};
+use crate::published::QuorumInfo;
+use crate::{MetaLogError, log_reader, space};
+
+/// The driver's state for messages.
+pub(crate) struct Messages {
+    peers: Option<Peers>,
+    /// Delivers responses to the driver.
+    incoming: mpsc::Sender<Incoming>,
+    /// Requests without an answer so far, by token.
+    pending: BTreeMap<u64, oneshot::Sender<Reply>>,
+    last_token: u64,
+    /// The valid batches of the response that the core is handling.
+    fetched: Vec<FetchedBatch>,
+    /// The last published quorum information.
+    quorum_info: QuorumInfo,
+}
+
+impl Messages {
+    pub(crate) fn new(peers: Option<Peers>, incoming: mpsc::Sender<Incoming>) -> Messages {
+        let (pending, fetched, quorum_info) = (BTreeMap::new(), Vec::new(), QuorumInfo::default());
+        Messages { peers, incoming, pending, last_token: 0, fetched, quorum_info }
+    }
+
+    /// Returns a token for a request that the core will answer through `reply`.
+    fn add_pending(&mut self, reply: oneshot::Sender<Reply>) -> u64 {
+        self.last_token += 1;
+        self.pending.insert(self.last_token, reply);
+        self.last_token
+    }
+}
+
+impl Driver {
+    /// Handles one message.
+    pub(crate) async fn take(&mut self, incoming: Incoming) -> Result<(), MetaLogError> {
+        match incoming {
+            Incoming::Request { request, reply } => {
+                self.messages.pending.retain(|_, reply| !reply.is_closed());
+                // fetches may wait for new records for a long time, so some places are reserved for votes
+                let is_fetch = matches!(request, Request::Fetch(_));
+                let limit = if is_fetch { FETCHES_PENDING_MAX } else { PENDING_MAX };
+                // a sole voter gets no requests from replicas, only voter changes from operators
+                let is_expected =
+                    self.messages.peers.is_some() || matches!(request, Request::ChangeVoters(_));
+                if self.messages.pending.len() >= limit || !is_expected {
+                    sometimes!("metalog: a replica's request was dropped");
+                    // dropping `reply` tells the sender that there is no answer
+                    return Ok(());
+                }
+                let token = self.messages.add_pending(reply);
+                self.event(Event::Request { token, request }).await
+            }
+            Incoming::Upgrade { kraft_version, reply } => {
+                let token = self.messages.add_pending(reply);
+                self.event(Event::Upgrade { token, kraft_version }).await
+            }
+            Incoming::Describe { reply } => {
+                let at = self.rt.now();
+                let voters = self.quorum.voters().set.clone();
+                let described = self.quorum.describe(at.monotonic);
+                // the caller may have stopped waiting
+                let _ =
+                    reply.send(described.map(|description| QuorumDescription { description, voters, at }));
+                Ok(())
+            }
+            Incoming::MayAdd { key, reply } => {
+                // the caller may have stopped waiting
+                let _ = reply.send(self.quorum.may_add(key, self.rt.now()));
+                Ok(())
+            }
+            Incoming::Snapshot { end, newest, records } => {
+                self.take_snapshot(end, newest, records).await;
+                Ok(())
+            }
+            Incoming::Response { correlation, reply } => {
+                let event = match reply {
+                    Ok(reply) => Event::Response { correlation, response: self.validate(reply) },
+                    Err(SendError::Refused) => Event::Refused { correlation },
+                    Err(SendError::Lost) => Event::Response { correlation, response: None },
+                };
+                let result = self.event(event).await;
+                self.messages.fetched.clear();
+                self.snapshots.chunk.clear();
+                result
+            }
+        }
+    }
+
+    /// Publishes the quorum information if it has changed.
+    pub(crate) async fn publish_quorum_info(&mut self) {
+        let quorum = &self.quorum;
+        let voters = quorum.voters();
+        let leader_endpoints = quorum.leader_endpoints();
+        let high_watermark = quorum.known_high_watermark();
+        let predecessor = quorum.predecessor();
+        let known = &self.messages.quorum_info;
+        let is_known = known.leader_endpoints == leader_endpoints && known.high_watermark == high_watermark;
+        if is_known && known.voters.as_ref() == Some(voters) && known.predecessor == predecessor {
+            return;
+        }
+        let leader_endpoints = leader_endpoints.to_vec();
+        let info = QuorumInfo { leader_endpoints, high_watermark, voters: Some(voters.clone()), predecessor };
+        self.messages.quorum_info = info.clone();
+        self.published.change(|state| state.quorum = info).await;
+    }
+
+    /// Keeps the valid batches of a response for the core's actions, and logs why others are invalid.
+    fn validate(&mut self, reply: Reply) -> Option<Response> {
+        if let Body::FetchSnapshot { .. } = &reply.response.body {
+            self.snapshots.chunk = reply.records;
+            return Some(reply.response);
+        }
+        let tail = LogTail { epoch: self.last_epoch(), kraft_version: self.quorum.voters().kraft_version };
+        let leader = reply.response.leader;
+        let (response, fetched, error) = validate(reply, tail);
+        if let Some(reason) = error {
+            sometimes!("metalog: a leader sent an invalid batch");
+            tracing::warn!(?leader, %reason, "the leader sent invalid metadata batches; they are fetched again");
+        }
+        self.messages.fetched = fetched;
+        response
+    }
+
+    /// Sends a request to another replica. The response arrives as a message.
+    pub(crate) fn send(&mut self, to: Peer, endpoints: Vec<Endpoint>, correlation: u64, request: Request) {
+        let Some(peers) = &self.messages.peers else {
+            always!(false, "a sole voter has no peers");
+            return;
+        };
+        let answer = peers.port.ask(to, endpoints, request);
+        let incoming = self.messages.incoming.clone();
+        self.rt.spawn(Lane::Control, "metalog ask", async move {
+            let reply = answer.await;
+            // the driver ends when the node stops
+            let _ = incoming.send(Incoming::Response { correlation, reply }).await;
+        });
+    }
+
+    /// Answers another replica, and adds the fetched batches.
+    pub(crate) async fn answer(&mut self, token: u64, response: Response) -> Result<(), MetaLogError> {
+        let Some(reply) = self.messages.pending.remove(&token) else { return Ok(()) };
+        let mut records = Bytes::new();
+        match &response.body {
+            Body::Fetch { outcome: FetchOutcome::Records { base, end }, .. }
+                if !response.error.is_error() =>
+            {
+                let (base, view) = (*base, self.log.view());
+                records = log_reader::read_batches(&view, base, *end, self.config.fetch_bytes_max)
+                    .await
+                    .map_err(|error| MetaLogError::read(&self.directory, base, &error))?;
+            }
+            Body::FetchSnapshot { .. } if !response.error.is_error() => {
+                self.answer_chunk(Reply { response, records }, reply);
+                return Ok(());
+            }
+            _ => {}
+        }
+        // the caller may have stopped waiting
+        let _ = reply.send(Reply { response, records });
+        Ok(())
+    }
+
+    /// Appends the fetched batches and reports their voter sets.
+    pub(crate) async fn append_fetched(
+        &mut self,
+        base: Offset,
+        end: Offset,
+        events: &mut VecDeque<Event>,
+    ) -> Result<(), MetaLogError> {
+        let fetched = std::mem::take(&mut self.messages.fetched);
+        always!(fetched.first().is_some_and(|first| first.batch.header.base_offset == base));
+        always!(fetched.last().is_some_and(|last| last.batch.header.next_offset() == end));
+        sometimes!("metalog: a follower appended several batches at once", fetched.len() > 1);
+        for FetchedBatch { batch, voters } in fetched {
+            events.push_back(self.write(batch.bytes, batch.header.partition_leader_epoch).await?);
+            if let Some(voters) = voters {
+                self.snapshots.add_voters(voters.clone());
+                events.push_back(Event::Voters(voters));
+            }
+        }
+        Ok(())
+    }
+
+    /// Truncates the records that the leader does not have.
+    pub(crate) async fn truncate(
+        &mut self,
+        to: Offset,
+        events: &mut VecDeque<Event>,
+    ) -> Result<(), MetaLogError> {
+        // a replica fetches only when its whole log is durable, so no sync is under way
+        always!(self.log.pending_syncs() == 0, "the log is truncated during a sync");
+        let end = loop {
+            match self.log.truncate_to(to).await {
+                Err(LogError::NoSpace { .. }) if !self.inbox.is_to_stop() => {
+                    space::make_room(&self.rt, &self.reserve).await;
+                }
+                truncated => {
+                    let what = "truncating records that the leader does not have";
+                    break truncated.map_err(|error| MetaLogError::log(&self.directory, what, &error))?;
+                }
+            }
+        };
+        tracing::info!(%to, %end, "metadata log truncated");
+        self.uncommitted.truncated(end.offset());
+        let view = self.log.view();
+        self.published.change(|state| state.view = view).await;
+        self.snapshots.truncated(end.offset());
+        let epoch = self.last_epoch();
+        events.push_back(Event::Truncated(LogEnd { end: end.offset(), epoch }));
+        Ok(())
+    }
+}

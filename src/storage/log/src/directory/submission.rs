@@ -1,0 +1,169 @@
+//! The pending syncs of a log, from [`crate::Log::take_unsynced`] to the end of their commit. They ensure
+//! that a recovery point is never raised above unsynced data: a submission counts as synced only if the
+//! committer reports success, a dropped submission counts as lost, and after a loss the recovery point of the
+//! log never rises again.
+
+use std::collections::VecDeque;
+use std::fmt;
+
+use milena_probe::always;
+use milena_runtime::io;
+use milena_types::Offset;
+
+use super::recovery_points::{PendingSyncs, State};
+use crate::{LogError, RecoveryPoints};
+
+/// A log's writer, registered with the recovery points until it is dropped.
+pub(crate) struct Writer {
+    points: RecoveryPoints,
+    dir: String,
+    id: u64,
+}
+
+/// A submission, until its commit ends.
+pub(crate) struct Submission {
+    points: RecoveryPoints,
+    dir: String,
+    writer: u64,
+    number: u64,
+    is_settled: bool,
+}
+
+impl Writer {
+    /// Registers a new writer of the log in `dir`. Pending syncs of an earlier writer no longer count.
+    pub(crate) fn new(points: RecoveryPoints, dir: &str) -> Writer {
+        let id = points.enter(|state| {
+            state.writers_ever += 1;
+            let writer = state.writers_ever;
+            let syncs = PendingSyncs { writer, taken: VecDeque::new(), taken_ever: 0, lost: None };
+            state.writers.insert(dir.to_owned(), syncs);
+            writer
+        });
+        Writer { points, dir: dir.to_owned(), id }
+    }
+
+    /// The recovery points of the log directory.
+    pub(crate) fn points(&self) -> &RecoveryPoints {
+        &self.points
+    }
+
+    /// Registers a new submission.
+    pub(crate) fn submit(&self) -> Submission {
+        let number = self.enter(|syncs| {
+            syncs.taken_ever += 1;
+            syncs.taken.push_back((syncs.taken_ever, None));
+            syncs.taken_ever
+        });
+        Submission {
+            points: self.points.clone(),
+            dir: self.dir.clone(),
+            writer: self.id,
+            number: number.unwrap_or_default(),
+            is_settled: false,
+        }
+    }
+
+    /// The number of submissions that have not ended.
+    pub(crate) fn pending(&self) -> usize {
+        self.enter(|syncs| syncs.taken.len()).unwrap_or_default()
+    }
+
+    /// Fails unless all submissions were synced, and no sync in the directory failed.
+    pub(crate) fn check_no_pending_syncs(&self) -> Result<(), LogError> {
+        let dir = || self.dir.clone();
+        let fenced = self.points.fenced();
+        let known = self.enter(|syncs| (syncs.taken.len(), syncs.lost.clone()));
+        let (pending, lost) = known.unwrap_or((0, Some("another writer opened it".to_owned())));
+        if let Some(cause) = lost.or(fenced) {
+            return Err(LogError::Fenced { dir: dir(), cause });
+        }
+        if pending > 0 {
+            return Err(LogError::SyncPending { dir: dir() });
+        }
+        Ok(())
+    }
+
+    /// Raises the recovery point to `end`, because the writer has synced the log and nothing is pending. Has
+    /// no effect if a failed sync of another log has fenced the directory.
+    pub(crate) fn raise(&self, end: Offset) {
+        let is_settled = self.enter(|syncs| syncs.taken.is_empty() && syncs.lost.is_none()).unwrap_or(false);
+        always!(is_settled, "the recovery point must not be raised above unsynced data");
+        self.points.enter(|state| state.raise(&self.dir, end));
+    }
+
+    /// See [`RecoveryPoints::lower`].
+    pub(crate) async fn lower(&self, end: Offset) -> io::Result<()> {
+        self.points.lower(&self.dir, end).await
+    }
+
+    fn enter<T>(&self, enter: impl FnOnce(&mut PendingSyncs) -> T) -> Option<T> {
+        self.points.enter(|state| of_writer(state, &self.dir, self.id).map(enter))
+    }
+}
+
+impl Drop for Writer {
+    fn drop(&mut self) {
+        self.points.enter(|state| {
+            if of_writer(state, &self.dir, self.id).is_some() {
+                state.writers.remove(&self.dir);
+            }
+        });
+    }
+}
+
+impl Submission {
+    /// Reports that the files and directories were synced. The log is durable up to `end`, unless an earlier
+    /// submission is still pending.
+    pub(crate) fn committed(mut self, end: Offset) {
+        self.is_settled = true;
+        self.points.enter(|state| {
+            let Some(syncs) = of_writer(state, &self.dir, self.writer) else { return };
+            let is_oldest = syncs.taken.front().is_some_and(|(number, _)| *number == self.number);
+            always!(is_oldest, "submissions are committed in the order of creation");
+            if let Some(taken) = syncs.taken.iter_mut().find(|(number, _)| *number == self.number) {
+                taken.1 = Some(end);
+            }
+            let mut durable = None;
+            while let Some((_, end)) = syncs.taken.pop_front_if(|(_, end)| end.is_some()) {
+                durable = end.max(durable);
+            }
+            if let Some(durable) = durable.filter(|_| syncs.lost.is_none()) {
+                state.raise(&self.dir, durable);
+            }
+        });
+    }
+
+    /// Reports a failed sync, which fences the directory.
+    pub(crate) fn failed(mut self, cause: &str) {
+        self.points.fence(cause);
+        self.give_up(cause);
+    }
+
+    fn give_up(&mut self, cause: &str) {
+        if std::mem::replace(&mut self.is_settled, true) {
+            return;
+        }
+        self.points.enter(|state| {
+            let Some(syncs) = of_writer(state, &self.dir, self.writer) else { return };
+            syncs.taken.retain(|(number, _)| *number != self.number);
+            syncs.lost.get_or_insert_with(|| cause.to_owned());
+        });
+    }
+}
+
+impl Drop for Submission {
+    fn drop(&mut self) {
+        self.give_up("a pending sync was dropped");
+    }
+}
+
+impl fmt::Debug for Submission {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Submission({} {})", self.dir, self.number)
+    }
+}
+
+/// The pending syncs of `writer`, if it is still the log's writer.
+fn of_writer<'a>(state: &'a mut State, dir: &str, writer: u64) -> Option<&'a mut PendingSyncs> {
+    state.writers.get_mut(dir).filter(|syncs| syncs.writer == writer)
+}

@@ -1,0 +1,54 @@
+//! The segments below the log start offset that a crash or a disk error left, when the log is opened.
+
+use milena_probe::{always, reachable};
+use milena_runtime::io;
+use milena_types::Offset;
+
+use super::rebuild::Findings;
+use crate::open::Opener;
+use crate::segment::remove::remove_segments;
+use crate::write::log_start::below_start;
+use crate::write::snapshots;
+
+impl Opener<'_> {
+    /// Examines the segments at `bases` of a log whose durable start offset is `start`. Segments completely
+    /// below it may remain after a crash or a disk error. They are read only if no snapshot has their
+    /// producers, and damage in them is ignored. Also returns the segments that are not needed.
+    pub async fn find_served(
+        &self,
+        bases: &[Offset],
+        start: Offset,
+        is_clean: bool,
+    ) -> io::Result<(Findings, Vec<Offset>)> {
+        let (below, served) = bases.split_at(below_start(bases, start));
+        let is_told = match served.first().filter(|_| !below.is_empty()) {
+            Some(first) => snapshots::at(self.disk, self.dir, *first, self.now).await?.is_some(),
+            None => true,
+        };
+        if !is_told {
+            let found = self.find(bases, is_clean).await?;
+            if found.unscanned.first().is_none_or(|behind| behind.base > served[0]) {
+                reachable!("log: segments below the log start were read for their producers");
+                return Ok((found, Vec::new()));
+            }
+            reachable!("log: segments below the log start were damaged");
+            tracing::warn!(log = self.dir, %start, "the producers of records below the log start are not known, because the segments there are damaged");
+        }
+        Ok((self.find(served, is_clean).await?, below.to_vec()))
+    }
+
+    /// Removes the segments at `gone`, which are completely below the log start offset. `first` is the first
+    /// segment that stays.
+    pub async fn remove_below(&self, gone: &[Offset], first: Offset) -> io::Result<()> {
+        if gone.is_empty() {
+            return Ok(());
+        }
+        always!(gone.iter().all(|base| *base < first), "the newest segment stays");
+        reachable!("log: segments below the log start were removed at open");
+        // only this snapshot still has the producers of the removed records, so sync it again whatever
+        // happened before
+        snapshots::secure(self.disk, self.dir, first, self.now).await?;
+        tracing::info!(log = self.dir, segments = gone.len(), %first, "removing segments below the log start offset");
+        remove_segments(self.disk, self.dir, gone).await
+    }
+}

@@ -1,0 +1,399 @@
+//! Opens a log. The steps, in this order:
+//!
+//! 1. Finish an interrupted cleaning. Read what is needed, and change nothing else except broken snapshots.
+//! 2. Let `recovery::plan` decide what stays.
+//! 3. Remove deleted segments, and those below the log start offset.
+//! 4. Remove the segments after the truncation point, last one first, then truncate.
+//! 5. Write the data above the recovery point again and sync it.
+//! 6. Update the derived files (indexes, snapshots, leader epochs) durably.
+//! 7. Return the log.
+
+mod adopt;
+mod below_start;
+mod rebuild;
+pub mod recovery;
+mod reindex;
+pub(crate) mod unexpected_files;
+
+use std::sync::Arc;
+
+use milena_probe::{always, reachable, sometimes};
+use milena_runtime::{Disk, Entry, EntryKind, Open, io};
+use milena_types::{LogEndOffset, LogStartOffset, Offset, Timestamp, Uuid};
+
+use crate::damage::Damaged;
+use crate::directory::submission::Writer;
+use crate::epochs::LeaderEpochs;
+use crate::error::failed;
+use crate::files::checkpoint::{read_text, replace};
+use crate::files::partition_metadata;
+use crate::names::{
+    DELETED_SUFFIX, LEADER_EPOCH_CHECKPOINT, LOG_STARTS, SegmentFile, base_of, join, segment_file, segment_of,
+};
+use crate::open::rebuild::Findings;
+use crate::open::recovery::{Damage, Plan, plan};
+use crate::open::unexpected_files::warn_about_unknown_files;
+use crate::{Log, LogConfig, LogError, LogView, OFFSET_MAX, RecoveryPoints, clean};
+
+/// How often a log is read if the disk loses data between two reads.
+const READS_MAX: usize = 3;
+
+/// The result of opening a log.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct RecoveryReport {
+    /// The log start offset.
+    pub log_start_offset: LogStartOffset,
+    /// The log end offset. Everything below it is durable.
+    pub log_end_offset: LogEndOffset,
+    /// The recovery point before the log was opened.
+    pub recovery_point: Offset,
+    /// The number of segments.
+    pub segments: usize,
+    /// The bytes that were truncated, including those in removed segments.
+    pub bytes_cut: u64,
+    /// The reason for the truncation.
+    pub cut_reason: Option<String>,
+    /// The number of intact batches after the first bad one, which were truncated too. None of them was
+    /// synced, unless synced data above the recovery point was corrupted.
+    pub intact_beyond_cut: u64,
+    /// The bytes that were written again because they are above the recovery point.
+    pub bytes_rewritten: u64,
+    /// The number of segments below the recovery point whose index files were wrong or missing.
+    pub indexes_rebuilt: usize,
+    /// The number of segments that were adopted without reading them completely.
+    pub segments_adopted: usize,
+    /// The bytes of batches that were read.
+    pub bytes_scanned: u64,
+}
+
+impl RecoveryReport {
+    /// Marks the cases that a simulation campaign must cover.
+    fn mark(&self) {
+        sometimes!("log: recovery cut a torn tail", self.cut_reason.is_some());
+        sometimes!("log: a log was opened without reading all of it", self.segments_adopted > 0);
+        sometimes!("log: recovery cut intact batches behind a torn one", self.intact_beyond_cut > 0);
+    }
+}
+
+impl Log {
+    /// Opens the log in `dir` and recovers it after a crash, by the rules in the crate documentation.
+    /// Everything in the returned log is durable. `points` are the recovery points of the log directory,
+    /// shared by all its logs.
+    pub async fn open_with(
+        disk: &Arc<dyn Disk>,
+        points: &RecoveryPoints,
+        dir: &str,
+        config: LogConfig,
+        now: Timestamp,
+    ) -> Result<(Log, RecoveryReport), LogError> {
+        for _ in 0..READS_MAX {
+            if let Some(opened) = Log::open_once(disk, points, dir, config, now).await? {
+                return Ok(opened);
+            }
+        }
+        let error =
+            io::Error::other(format!("its content changed between reads, {READS_MAX} times in a row"));
+        Err(failed(dir, "making its tail durable failed")(error))
+    }
+
+    /// Like `open_with`. `None` if the disk lost data between two reads, because it was only in the cache
+    /// after a failed sync.
+    async fn open_once(
+        disk: &Arc<dyn Disk>,
+        points: &RecoveryPoints,
+        dir: &str,
+        config: LogConfig,
+        now: Timestamp,
+    ) -> Result<Option<(Log, RecoveryReport)>, LogError> {
+        let (io, config) = (|what| failed(dir, what), with_holes(config, points, dir));
+        clean::resume::resume(disk, dir, config.compacted).await?;
+        let recovery_point = points.get(dir);
+        let start = points.log_starts().get(dir).unwrap_or(Offset::ZERO);
+        let entries = disk.list(dir).await.map_err(io("listing its directory failed"))?;
+        warn_about_unknown_files(dir, &entries);
+        let bases = of_kind(&entries, SegmentFile::Log);
+        let topic_id = partition_metadata::read(disk, dir).await?;
+        let is_clean = topic_id.is_some() && points.was_closed_cleanly(dir);
+        // no recovery point is known for a log that was copied here by hand, or whose checkpoint was deleted
+        let is_known = recovery_point > Offset::ZERO;
+        let cleaned_to = points.cleaned().get(dir).unwrap_or(Offset::ZERO);
+        let no_loss_below = match is_known || !is_clean {
+            // the cleaner syncs what it cleaned before it writes its checkpoint
+            true => cleaned_to.max(recovery_point),
+            false => OFFSET_MAX,
+        };
+        let opener =
+            Opener { disk, dir, config, now, how: Open::Write, recovery_point, no_loss_below, cleaned_to };
+        let found = match topic_id {
+            Some(_) => opener.find_served(&bases, start, is_clean).await,
+            None => opener.scan_all(&bases, Findings::default()).await.map(|found| (found, Vec::new())),
+        };
+        let (mut found, below) = found.map_err(io("reading its segments failed"))?;
+        let Some(topic_id) = topic_id else {
+            return Err(incomplete(dir, &found, recovery_point));
+        };
+        let plan = opener.judge(&found, start, (is_clean, is_known))?;
+        let removed = remove_deleted(disk, dir, &entries).await;
+        removed.map_err(io("removing deleted segments failed"))?;
+        let rewritten = opener.apply_plan(&mut found, &plan, (start, &below)).await?;
+        let Some(bytes_rewritten) = rewritten else { return Ok(None) };
+        let mut log = opener.log(topic_id, &mut found, points);
+        opener.begin_at(&mut log, start, below).await.map_err(io("starting over at its log start failed"))?;
+        log.write_epochs(&log.epochs).await.map_err(io("writing its leader epochs failed"))?;
+        log.bound_cleaned(points).await.map_err(io("writing up to where it was cleaned failed"))?;
+        log.check_invariants();
+        log.writer.raise(log.active.end);
+        let report = RecoveryReport {
+            log_start_offset: log.log_start_offset(),
+            log_end_offset: log.log_end_offset(),
+            recovery_point,
+            segments: log.rolled.len() + 1,
+            bytes_cut: found.bytes_beyond,
+            cut_reason: plan.cut.map(|cut| cut.reason),
+            intact_beyond_cut: found.intact_beyond,
+            bytes_rewritten,
+            indexes_rebuilt: found.rebuilt,
+            segments_adopted: found.adopted,
+            bytes_scanned: found.bytes_scanned,
+        };
+        report.mark();
+        Ok(Some((with_damage(log, &found.damaged), report)))
+    }
+
+    /// Reads the log in `dir` up to the first fault without changing anything, for callers that need data
+    /// before the log is opened. The data may not be durable. `None` if there is no segment.
+    pub async fn inspect(
+        disk: &Arc<dyn Disk>,
+        dir: &str,
+        config: LogConfig,
+    ) -> Result<Option<LogView>, LogError> {
+        let io = |what| failed(dir, what);
+        let bases = list(disk, dir, SegmentFile::Log).await.map_err(io("listing its directory failed"))?;
+        let (now, how, recovery_point) = (Timestamp::NONE, Open::Read, Offset::ZERO);
+        let opener = Opener {
+            disk,
+            dir,
+            config,
+            now,
+            how,
+            recovery_point,
+            no_loss_below: recovery_point,
+            cleaned_to: Offset::ZERO,
+        };
+        let mut found =
+            opener.scan_all(&bases, Findings::default()).await.map_err(io("reading its segments failed"))?;
+        let Some(active) = found.segments.pop() else { return Ok(None) };
+        let start = found.segments.first().map_or(active.base, |first| first.base);
+        Ok(Some(LogView {
+            log_start_offset: LogStartOffset(start),
+            log_end_offset: LogEndOffset(active.end),
+            rolled: Arc::new(found.segments.into_iter().map(Arc::new).collect()),
+            active,
+            epochs: Arc::new(found.epochs),
+            transactions: found.producers.transactions().clone(),
+            damaged: Arc::new(found.damaged),
+        }))
+    }
+
+    /// Resets the cleaner checkpoint to the log start offset, as in Kafka, if the log ends below it. Then the
+    /// log has lost its tail or the checkpoint is corrupted, and later records were never cleaned.
+    async fn bound_cleaned(&self, points: &RecoveryPoints) -> io::Result<()> {
+        let cleaned = points.cleaned();
+        let Some(known) = cleaned.get(&self.dir).filter(|known| *known > self.active.end) else {
+            return Ok(());
+        };
+        reachable!("log: a log ended below its cleaner checkpoint");
+        tracing::warn!(log = %self.dir, cleaned = %known, end = %self.active.end,
+            "the log ends below its cleaner checkpoint, so it is cleaned from its start again");
+        cleaned.set(&self.dir, self.start);
+        cleaned.flush().await
+    }
+
+    /// Writes `epochs` to the checkpoint if its content differs.
+    pub(crate) async fn write_epochs(&self, epochs: &LeaderEpochs) -> io::Result<()> {
+        let path = join(&self.dir, LEADER_EPOCH_CHECKPOINT);
+        let text = epochs.encode();
+        // an unreadable checkpoint is replaced too, because the epochs come from the log
+        let known = match read_text(&self.disk, &path).await {
+            Err(error) if error.kind() != io::ErrorKind::InvalidData => return Err(error),
+            known => known.ok().flatten(),
+        };
+        if known.as_ref() != Some(&text) && !(known.is_none() && epochs.entries().is_empty()) {
+            replace(&self.disk, &path, text.into_bytes()).await?;
+        }
+        Ok(())
+    }
+}
+
+/// A log that was cleaned once has holes, whatever its topic's current settings are.
+fn with_holes(config: LogConfig, points: &RecoveryPoints, dir: &str) -> LogConfig {
+    LogConfig { compacted: config.compacted || points.cleaned().get(dir).is_some(), ..config }
+}
+
+/// The common parameters of the steps of opening a log.
+pub(crate) struct Opener<'a> {
+    pub disk: &'a Arc<dyn Disk>,
+    pub dir: &'a str,
+    pub config: LogConfig,
+    pub now: Timestamp,
+    pub how: Open,
+    pub recovery_point: Offset,
+    /// Missing offsets between segments below this offset were removed by the cleaner, not lost in a crash.
+    pub no_loss_below: Offset,
+    /// The cleaner checkpoint; 0 if the log has none.
+    pub cleaned_to: Offset,
+}
+
+impl Opener<'_> {
+    pub fn path(&self, base: Offset, file: SegmentFile) -> String {
+        join(self.dir, &segment_file(base, file))
+    }
+
+    /// Decides what recovery keeps.
+    fn judge(
+        &self,
+        found: &Findings,
+        start: Offset,
+        (is_clean, is_known): (bool, bool),
+    ) -> Result<Plan, LogError> {
+        let damaged = |damage| damaged(self.dir, self.recovery_point, damage);
+        let plan = if found.is_adopted_whole() {
+            let end = found.segments.last().map_or(Offset::ZERO, |active| active.end);
+            always!(end == self.recovery_point, "a log that was not read ends at its recovery point");
+            Plan { keep: 0, end, cut: None }
+        } else {
+            let is_torn = !is_clean && is_known;
+            let plan = plan(&found.scanned, &found.unscanned, self.recovery_point, is_torn);
+            let plan = plan.map_err(damaged)?;
+            always!(plan.keep + found.adopted == found.segments.len());
+            plan
+        };
+        if is_clean && start > plan.end {
+            let reason = format!(
+                "it was closed cleanly and ends there, but `{LOG_STARTS}` has the start offset {start} (correct that line)"
+            );
+            return Err(damaged(Damage { offset: plan.end, reason }));
+        }
+        Ok(plan)
+    }
+
+    /// Applies the plan to the log's files, durably. Returns the number of bytes that were written again, or
+    /// `None` if the log must be read again.
+    async fn apply_plan(
+        &self,
+        found: &mut Findings,
+        plan: &Plan,
+        (start, below): (Offset, &[Offset]),
+    ) -> Result<Option<u64>, LogError> {
+        let io = |what| failed(self.dir, what);
+        // first, because on a full disk nothing else may succeed
+        if start <= plan.end {
+            let first = found.segments.first().map_or(Offset::ZERO, |first| first.base);
+            let removed = self.remove_below(below, first).await;
+            removed.map_err(io("removing segments below its start offset failed"))?;
+        }
+        for copy in &found.copies {
+            let why = "it is a copy of another segment under a wrong name";
+            self.set_aside(*copy, why).await.map_err(io("setting a copied segment aside failed"))?;
+        }
+        if let Some(cut) = &plan.cut {
+            self.cut(found, cut).await.map_err(io("cutting a torn tail failed"))?;
+        }
+        let rewritten = self.sync_kept(found).await.map_err(io("syncing what was kept failed"))?;
+        if rewritten.is_some() {
+            self.rebuild_files(found)
+                .await
+                .map_err(io("rebuilding the files derived from its segments failed"))?;
+        }
+        Ok(rewritten)
+    }
+
+    /// Builds the log from the results. It starts with its first segment.
+    fn log(&self, topic_id: Uuid, found: &mut Findings, points: &RecoveryPoints) -> Log {
+        let active = found.segments.pop().expect("at least one segment");
+        Log {
+            disk: self.disk.clone(),
+            dir: self.dir.to_owned(),
+            topic_id,
+            config: self.config,
+            writer: Writer::new(points.clone(), self.dir),
+            start: found.segments.first().map_or(active.base, |first| first.base),
+            rolled: Arc::new(std::mem::take(&mut found.segments).into_iter().map(Arc::new).collect()),
+            active,
+            active_created: self.now,
+            epochs: Arc::new(std::mem::take(&mut found.epochs)),
+            producers: std::mem::take(&mut found.producers),
+            damaged: Arc::default(),
+            unsynced: Default::default(),
+            unsynced_dirs: Default::default(),
+            unsynced_others: Vec::new(),
+            snapshots: std::mem::take(&mut found.snapshots),
+            gone: Vec::new(),
+            fenced: None,
+            cuts: 0,
+        }
+    }
+
+    /// Sets the log start offset to `start`, which is durable, or to the first segment's base offset if that
+    /// is larger. A log that ends below `start` restarts there. Its batches and the segments `below` are set
+    /// aside, because only that one number says that they were deleted.
+    async fn begin_at(&self, log: &mut Log, start: Offset, mut below: Vec<Offset>) -> io::Result<()> {
+        if start <= log.active.end {
+            log.start_at(start.max(log.start));
+            return Ok(());
+        }
+        below.append(&mut log.restart_empty(start).await?);
+        for base in below {
+            self.set_aside(base, "it ends below the log start offset").await?;
+        }
+        self.disk.sync_dir(self.dir).await
+    }
+}
+
+/// Marks the damaged offsets in the log.
+fn with_damage(mut log: Log, damaged: &Damaged) -> Log {
+    for range in damaged.ranges() {
+        log.mark_damaged(range.clone(), None);
+    }
+    log
+}
+
+/// Removes the files of segments that were deleted earlier. They have no readers any more.
+async fn remove_deleted(disk: &Arc<dyn Disk>, dir: &str, entries: &[Entry]) -> io::Result<()> {
+    for entry in entries {
+        let is_deleted = segment_of(&entry.name).is_some() && entry.name.ends_with(DELETED_SUFFIX);
+        if is_deleted && entry.kind == EntryKind::File {
+            disk.remove(&join(dir, &entry.name)).await?;
+        }
+    }
+    Ok(())
+}
+
+/// The offsets in the names of the files of `kind` in `dir`, ascending. Other files are ignored.
+pub(crate) async fn list(disk: &Arc<dyn Disk>, dir: &str, kind: SegmentFile) -> io::Result<Vec<Offset>> {
+    Ok(of_kind(&disk.list(dir).await?, kind))
+}
+
+/// Like `list`, for entries that were already listed.
+pub(crate) fn of_kind(entries: &[Entry], kind: SegmentFile) -> Vec<Offset> {
+    let files = entries.iter().filter(|entry| entry.kind == EntryKind::File);
+    let mut offsets: Vec<Offset> = files.filter_map(|entry| base_of(&entry.name, kind)).collect();
+    offsets.sort_unstable();
+    offsets
+}
+
+fn damaged(dir: &str, recovery_point: Offset, damage: Damage) -> LogError {
+    LogError::Damaged { dir: dir.to_owned(), offset: damage.offset, recovery_point, reason: damage.reason }
+}
+
+/// The error for a log without `partition.metadata`.
+fn incomplete(dir: &str, found: &Findings, recovery_point: Offset) -> LogError {
+    let empty = found.scanned.iter().all(|segment| segment.len == 0) && found.unscanned.is_empty();
+    if empty && recovery_point == Offset::ZERO {
+        return LogError::Incomplete { dir: dir.to_owned() };
+    }
+    LogError::BadFile {
+        path: join(dir, crate::names::PARTITION_METADATA),
+        reason: "it is missing, so the topic of these records is unknown".into(),
+    }
+}

@@ -1,0 +1,8 @@
+//! Reading a log. Every read starts from an immutable [`view::LogView`].
+
+mod aborted;
+mod batches;
+pub(crate) mod chain;
+mod timestamps;
+pub(crate) mod view;
+pub(crate) mod walk;

@@ -1,0 +1,273 @@
+//! Reads a segment's file batch by batch, in a few large reads, and checks everything that can be checked. It
+//! distinguishes a bad batch (a result) from a disk error: a bad batch may be the incomplete end of the log,
+//! but after a disk error nothing may be truncated.
+
+use std::sync::Arc;
+
+use bytes::{Buf, Bytes, BytesMut};
+use milena_batch::{
+    Batch, BatchError, BatchHeader, HEADER_LEN, Limits, MAGIC, STORED_LEN_MIN, StoredBatch,
+    parse_stored_header,
+};
+use milena_probe::{always, reachable};
+use milena_runtime::{File, io};
+use milena_types::{LeaderEpoch, Offset};
+
+use super::fault::Fault;
+
+/// Bytes per read, unless a single batch is larger.
+pub(crate) const CHUNK: usize = 1 << 20;
+
+/// A scan of a segment's file.
+pub(crate) struct Scan {
+    file: Arc<dyn File>,
+    len: u64,
+    position: u64,
+    buffer: Bytes,
+    next: Offset,
+    epoch: Option<LeaderEpoch>,
+    /// Whether offsets may be missing, and whether any were missing so far.
+    may_have_holes: bool,
+    has_holes: bool,
+}
+
+/// What a scan found at its position.
+pub(crate) enum Step {
+    /// A complete batch with the next offset.
+    Batch {
+        /// The position of the batch.
+        position: u64,
+        /// The batch. Its CRC is correct.
+        batch: Batch,
+    },
+    /// A message of format v0 or v1, or a wrapper with such messages, with the next offset and the correct
+    /// CRC. It has no producer, no transaction and no leader epoch.
+    Legacy {
+        /// The position of the message.
+        position: u64,
+        /// Its header, converted to format v2.
+        header: BatchHeader,
+        /// Its bytes.
+        bytes: Bytes,
+    },
+    /// The end of the file.
+    End,
+    /// Anything else. The scan ends.
+    Fault(Fault),
+}
+
+impl Scan {
+    /// Scans the first `len` bytes of `file`. The first batch must have the offset `next`, and a leader epoch
+    /// of at least `epoch`.
+    pub fn new(file: Arc<dyn File>, len: u64, next: Offset, epoch: Option<LeaderEpoch>) -> Scan {
+        let (position, buffer) = (0, Bytes::new());
+        Scan { file, len, position, buffer, next, epoch, may_have_holes: false, has_holes: false }
+    }
+
+    /// Sets whether the log is compacted. If so, offsets may be missing between batches.
+    pub fn over(self, compacted: bool) -> Scan {
+        Scan { may_have_holes: compacted, ..self }
+    }
+
+    /// Continues at `position`, where a batch starts.
+    pub fn from(self, position: u64) -> Scan {
+        Scan { position, buffer: Bytes::new(), ..self }
+    }
+
+    /// The length in the header of the batch at this position; `None` if it is not readable.
+    pub async fn length_here(mut self) -> io::Result<Option<usize>> {
+        Ok(self.batch_here().await?.ok().map(|(header, _)| header.total_len()))
+    }
+
+    /// The header of the batch at this position if its checksum is correct, whatever its offset.
+    pub async fn intact_here(mut self) -> io::Result<Option<BatchHeader>> {
+        let here = self.batch_here().await?;
+        Ok(here.ok().and_then(|(header, batch)| checked(header, &batch).ok()))
+    }
+
+    /// Whether there is a batch of an unknown format at this position.
+    pub async fn is_unknown_here(&mut self) -> io::Result<bool> {
+        Ok(self.position < self.len && self.batch_here().await?.is_err() && self.unknown_here().is_some())
+    }
+
+    /// Whether offsets were missing between the batches so far.
+    pub fn has_holes(&self) -> bool {
+        self.has_holes
+    }
+
+    /// The current position. Everything before it is complete batches.
+    pub fn position(&self) -> u64 {
+        self.position
+    }
+
+    /// The expected offset of the next batch.
+    pub fn next_offset(&self) -> Offset {
+        self.next
+    }
+
+    /// Reads the next batch.
+    pub async fn step(&mut self) -> io::Result<Step> {
+        if self.position == self.len {
+            return Ok(Step::End);
+        }
+        let (header, batch) = match self.batch_here().await? {
+            Ok((header, batch)) => match checked(header, &batch) {
+                Ok(header) => (header, batch),
+                Err(error) => return Ok(Step::Fault(Fault::Torn(error.to_string()))),
+            },
+            Err(reason) => {
+                let unknown = self.unknown_here().map(Fault::Unknown);
+                return Ok(Step::Fault(unknown.unwrap_or(Fault::Torn(reason))));
+            }
+        };
+        let is_hole = header.base_offset > self.next && self.may_have_holes;
+        if header.base_offset != self.next && !is_hole {
+            let reason = format!("found offset {}, expected {}", header.base_offset, self.next);
+            return Ok(Step::Fault(match header.base_offset > self.next {
+                true => Fault::Gap(reason),
+                false => Fault::Torn(reason),
+            }));
+        }
+        // the CRC does not cover the leader epoch, so the only possible check is that it does not decrease
+        // (KIP-101). Formats before v2 have no epoch
+        let is_older = |epoch: &LeaderEpoch| header.magic == MAGIC && header.partition_leader_epoch < *epoch;
+        if let Some(epoch) = self.epoch.filter(is_older) {
+            let reason = format!("found leader epoch {} after {epoch}", header.partition_leader_epoch);
+            return Ok(Step::Fault(Fault::Torn(reason)));
+        }
+        self.epoch = Some(header.partition_leader_epoch).filter(|epoch| epoch.get() >= 0).or(self.epoch);
+        self.has_holes |= is_hole;
+        let position = self.position;
+        self.pass(&header);
+        self.next = header.next_offset();
+        Ok(match batch {
+            StoredBatch::V2(batch) => Step::Batch { position, batch },
+            StoredBatch::Legacy(batch) => Step::Legacy { position, header, bytes: batch.bytes },
+        })
+    }
+
+    /// Skips a batch whose records are corrupted, in a log that was synced up to `vouched`. The header must
+    /// fit, and the following batch must be right after it, or, at the end of the file, the segment at
+    /// `next_base`. Returns its header, or `None` without moving if this is not certain.
+    pub async fn step_over(
+        &mut self,
+        vouched: Offset,
+        next_base: Option<Offset>,
+    ) -> io::Result<Option<(u64, BatchHeader)>> {
+        // the first offset of a corrupted wrapper is unknown
+        let Ok((header, StoredBatch::V2(_))) = self.batch_here().await? else { return Ok(None) };
+        let epoch = header.partition_leader_epoch;
+        let fits = header.base_offset == self.next
+            && header.next_offset() > self.next
+            && header.next_offset() <= vouched
+            && self.epoch.is_none_or(|latest| epoch >= latest);
+        if !fits {
+            return Ok(None);
+        }
+        let (position, buffer) = (self.position, self.buffer.clone());
+        self.pass(&header);
+        let is_followed = match self.position == self.len {
+            true => next_base == Some(header.next_offset()),
+            false => self.batch_here().await?.is_ok_and(|(behind, batch)| {
+                checked(behind, &batch).is_ok_and(|behind| behind.base_offset == header.next_offset())
+            }),
+        };
+        if !is_followed {
+            (self.position, self.buffer) = (position, buffer);
+            return Ok(None);
+        }
+        self.next = header.next_offset();
+        Ok(Some((position, header)))
+    }
+
+    /// Counts the intact batches after a fault, whatever their offsets, for the report. It skips the bad
+    /// batch if its length is plausible.
+    pub async fn count_intact_behind(&mut self) -> io::Result<u64> {
+        let mut intact = 0;
+        while self.position < self.len {
+            let Ok((header, batch)) = self.batch_here().await? else { break };
+            intact += u64::from(batch.check_crc().is_ok());
+            self.pass(&header);
+        }
+        Ok(intact)
+    }
+
+    /// If the batch at this position, whose header is invalid, has an unknown format, returns a description.
+    /// Its offset must be the next one. Where offsets may be missing, a later offset is possible too if the
+    /// file has the complete batch.
+    fn unknown_here(&self) -> Option<String> {
+        let mut head = self.buffer.get(..STORED_LEN_MIN)?;
+        let (offset, length) = (Offset(head.get_i64()), head.get_i32());
+        head.advance(size_of::<i32>());
+        let magic = head.get_i8();
+        let is_whole = u64::try_from(length).is_ok_and(|length| length <= self.len - self.position);
+        let is_next = offset == self.next || self.may_have_holes && offset > self.next && is_whole;
+        let is_unknown = is_next && !(0..=MAGIC).contains(&magic);
+        is_unknown.then(|| format!("found a batch of version {magic}, which is not supported"))
+    }
+
+    /// Moves after the current batch, which is completely in the buffer.
+    fn pass(&mut self, header: &BatchHeader) {
+        self.buffer = self.buffer.slice(header.total_len()..);
+        self.position += header.total_len() as u64;
+        always!(self.position <= self.len);
+    }
+
+    /// The batch at the current position, if its header is plausible.
+    async fn batch_here(&mut self) -> io::Result<Result<(BatchHeader, StoredBatch), String>> {
+        let left = self.len - self.position;
+        if left < STORED_LEN_MIN as u64 {
+            return Ok(Err(format!("the last {left} bytes are less than a batch")));
+        }
+        self.fill(left.min(HEADER_LEN as u64) as usize).await?;
+        let header = match parse_stored_header(&self.buffer) {
+            Ok(header) => header,
+            Err(error) => return Ok(Err(error.to_string())),
+        };
+        let total = header.total_len();
+        if total as u64 > left {
+            return Ok(Err(format!(
+                "found a batch of {total} bytes, but the file has only {left} bytes left"
+            )));
+        }
+        self.fill(total).await?;
+        let found = StoredBatch::split_first(&mut self.buffer.slice(..total));
+        Ok(match found {
+            Ok(Some(batch)) => Ok((header, batch)),
+            Ok(None) => Err(format!("a batch of {total} bytes is incomplete")),
+            Err(error) => Err(error.to_string()),
+        })
+    }
+
+    /// Loads at least `need` bytes from the current position into the buffer. The file must have them.
+    async fn fill(&mut self, need: usize) -> io::Result<()> {
+        if self.buffer.len() >= need {
+            return Ok(());
+        }
+        let left = usize::try_from(self.len - self.position).unwrap_or(usize::MAX);
+        let want = need.max(CHUNK).min(left);
+        let mut bytes = BytesMut::zeroed(want);
+        let have = self.buffer.len();
+        bytes[..have].copy_from_slice(&self.buffer);
+        self.file.read_exact_at(self.position + have as u64, &mut bytes[have..]).await?;
+        self.buffer = bytes.freeze();
+        Ok(())
+    }
+}
+
+/// Returns the header of a batch if its CRC is correct. The header of a wrapper has only the last offset; its
+/// first offset comes from the messages in it.
+fn checked(mut header: BatchHeader, batch: &StoredBatch) -> Result<BatchHeader, BatchError> {
+    batch.check_crc()?;
+    if header.magic == MAGIC {
+        return Ok(header);
+    }
+    reachable!("log: a segment holds messages of a format before v2");
+    let (first, last) = (batch.first_offset(&Limits::default())?, batch.last_offset());
+    let delta = i32::try_from(last.since(first)).ok().filter(|delta| *delta >= 0);
+    let delta =
+        delta.ok_or(BatchError::Legacy("the last offset in a wrapper differs from its own offset"))?;
+    (header.base_offset, header.last_offset_delta) = (first, delta);
+    always!(header.last_offset() == last);
+    Ok(header)
+}

@@ -1,0 +1,288 @@
+//! Appends batches from the partition's leader in the cases that need more than a plain append: offsets that
+//! compaction removed on the leader; an empty log whose first batch contains its log start offset (KIP-107);
+//! and offsets that are too far away for the current segment (KAFKA-6530).
+//!
+//! This must not change the log start offset unless the log is empty. It must not leave a gap between
+//! segments above the recovery point, because recovery would take the gap for the result of a crash.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use milena_batch::{Batch, BatchHeader};
+use milena_probe::{always, reachable};
+use milena_runtime::{File, Open, io};
+use milena_types::{Offset, Timestamp};
+
+use super::append::CheckedBatches;
+use super::roll::reaches;
+use super::snapshots;
+use crate::epochs::{EpochStart, LeaderEpochs};
+use crate::names::{SegmentFile, join, segment_file};
+use crate::producers::Producers;
+use crate::segment::Segment;
+use crate::segment::remove::remove_segments;
+use crate::{AppendError, Appended, Log, LogError};
+
+impl Log {
+    /// Appends batches from the partition's leader. Unlike [`Log::append_raw`], it accepts missing offsets
+    /// anywhere, and an empty log accepts the batch that contains its log start offset, which does not
+    /// change. Two kinds of batches make the log restart at another offset. They are rejected while syncs are
+    /// pending ([`AppendError::SyncPending`]).
+    pub async fn append_as_follower(
+        &mut self,
+        bytes: Bytes,
+        now: Timestamp,
+    ) -> Result<Appended, AppendError> {
+        // While the metadata log is replayed at start, this node may appear as the leader for a moment and
+        // assign an epoch at the log end offset. If a power loss took the records of that epoch, the real
+        // leader sends records of earlier epochs
+        let begins_later = |entry: &EpochStart| entry.start >= self.active.end;
+        if self.epochs.entries().last().is_some_and(begins_later) {
+            Arc::make_mut(&mut self.epochs).truncate_from_end(self.active.end);
+        }
+        let first = Batch::split_first(&mut bytes.clone());
+        let first = first.map_err(|error| AppendError::Invalid(error.to_string()))?;
+        let contains_start = first.map(|batch| batch.header).filter(|first| self.contains_start(first));
+        let Some(first) = contains_start else { return self.append_after_end(bytes, now).await };
+        // check everything before anything changes
+        self.judge(bytes.clone(), (first.base_offset, true), now)?;
+        let before = self.restart_before(first.base_offset, now).await?;
+        match self.append_after_end(bytes, now).await {
+            Ok(appended) => self.finish_restart(&before).await.map(|()| appended),
+            Err(error) => {
+                before.restore(self);
+                Err(error)
+            }
+        }
+    }
+
+    /// Whether the log is empty and its start offset lies inside the batch `first`, after its first record.
+    fn contains_start(&self, first: &BatchHeader) -> bool {
+        self.start == self.active.end && first.base_offset < self.start && first.next_offset() > self.start
+    }
+
+    /// Appends batches at or after the log end offset.
+    async fn append_after_end(&mut self, bytes: Bytes, now: Timestamp) -> Result<Appended, AppendError> {
+        let mut judged = self.judge(bytes.clone(), (self.active.end, true), now)?;
+        if judged.has_holes {
+            self.note_holes().await?;
+        }
+        if let Some(to) = self.beyond_segment_range(&judged) {
+            self.jump_to(to, now).await?;
+            judged = self.judge(bytes, (to, true), now)?;
+        }
+        self.write(judged.placed, judged.pending, now).await
+    }
+
+    /// The base offset of the batches, if they are too far away for a segment that starts at the log end
+    /// offset.
+    fn beyond_segment_range(&self, judged: &CheckedBatches) -> Option<Offset> {
+        let headers = &judged.placed.headers;
+        let (first, last) = (headers[0].base_offset, headers[headers.len() - 1].last_offset());
+        (!reaches(self.active.end, last) && reaches(first, last)).then_some(first)
+    }
+
+    /// Makes an empty log start at `base`, before its log start offset, so that the batch that contains the
+    /// start offset can be appended. The old files stay until the batch is written, so after a crash the log
+    /// is unchanged.
+    async fn restart_before(&mut self, base: Offset, now: Timestamp) -> Result<Before, AppendError> {
+        always!(self.start == self.active.end && base < self.start);
+        self.check_can_restart()?;
+        self.delete_all(now).await?;
+        always!(base < self.active.base && self.rolled.is_empty());
+        let next = match self.empty_segment(base).await {
+            Ok(next) => next,
+            Err(error) => return Err(self.append_failed("beginning with an earlier batch failed", &error)),
+        };
+        Ok(Before {
+            active: std::mem::replace(&mut self.active, next),
+            start: std::mem::replace(&mut self.start, base),
+            // the producers of the leader's records below this offset are not known
+            producers: std::mem::take(&mut self.producers),
+            epochs: std::mem::take(&mut self.epochs),
+            snapshots: std::mem::replace(&mut self.snapshots, BTreeSet::from([base])),
+        })
+    }
+
+    /// Creates an empty segment at `base` with an empty producer snapshot, durably.
+    async fn empty_segment(&mut self, base: Offset) -> io::Result<Segment> {
+        self.writer.lower(base).await?;
+        let path = join(&self.dir, &segment_file(base, SegmentFile::Log));
+        let file = self.disk.open(&path, Open::Write).await?;
+        file.set_len(0).await?;
+        let mut files = snapshots::write(&self.disk, &self.dir, base, &Producers::default()).await?;
+        files.push(file.clone());
+        for result in self.disk.sync_many(&files).await {
+            result?;
+        }
+        self.disk.sync_dir(&self.dir).await?;
+        Ok(Segment::empty(base, file, self.config.index_interval_bytes))
+    }
+
+    /// Completes the restart after the first batch was written: removes the files of the old empty segment.
+    async fn finish_restart(&mut self, before: &Before) -> Result<(), AppendError> {
+        reachable!("log: a log began with the batch that it starts in");
+        self.unsynced.remove(&before.active.base);
+        self.start_at(before.start);
+        match self.remove_before(before).await {
+            Ok(()) => Ok(()),
+            Err(error) => Err(self.fence_io("removing the segment that a log began with failed", &error)),
+        }
+    }
+
+    /// Removes the old segment and its snapshots, durably. If they came back after a crash, they would pass
+    /// for the start of the log.
+    async fn remove_before(&self, before: &Before) -> io::Result<()> {
+        for snapshot in before.snapshots.iter().filter(|offset| !self.snapshots.contains(offset)) {
+            snapshots::remove_at(&self.disk, &self.dir, *snapshot).await?;
+        }
+        remove_segments(&self.disk, &self.dir, &[before.active.base]).await
+    }
+
+    fn check_can_restart(&mut self) -> Result<(), AppendError> {
+        match self.check_no_pending_syncs() {
+            Ok(()) => Ok(()),
+            Err(LogError::SyncPending { dir }) => Err(AppendError::SyncPending { dir }),
+            Err(_) => Err(self.storage_error()),
+        }
+    }
+
+    /// Deletes all segments below the log start offset, so that one empty segment is left.
+    async fn delete_all(&mut self, now: Timestamp) -> Result<(), AppendError> {
+        let deleted = match self.active.size > 0 {
+            true => self.roll_to_delete(now).await,
+            false => Ok(true),
+        };
+        let deleted = match deleted {
+            Ok(true) => self.retain(self.active.end, now).await.map(drop),
+            Ok(false) => Ok(()),
+            Err(error) => Err(error),
+        };
+        let is_bare = self.rolled.is_empty() && self.active.size == 0 && self.gone.is_empty();
+        match deleted {
+            Ok(()) if is_bare => Ok(()),
+            // segments that a full disk kept from being deleted are deleted later
+            _ if self.fenced.is_none() => Err(AppendError::NoSpace { dir: self.dir.clone() }),
+            _ => Err(self.storage_error()),
+        }
+    }
+
+    /// Continues the log at `to`, beyond its end offset.
+    async fn jump_to(&mut self, to: Offset, now: Timestamp) -> Result<(), AppendError> {
+        always!(to > self.active.end);
+        self.check_can_restart()?;
+        reachable!("log: more offsets were missing than a segment can span");
+        if self.start == self.active.end {
+            return match self.restart_at(to).await {
+                Ok(()) => Ok(()),
+                Err(LogError::NoSpace { dir }) => Err(AppendError::NoSpace { dir }),
+                Err(_) => Err(self.storage_error()),
+            };
+        }
+        let mut full = self.active.clone();
+        let prepared = self.prepare_jump(&mut full, to).await;
+        let (next, files) = match prepared {
+            Ok(prepared) => prepared,
+            // only files outside the log were written so far
+            Err(error) => {
+                return Err(self.append_failed("starting a segment after missing offsets failed", &error));
+            }
+        };
+        match self.jump(full, next, files, now).await {
+            Ok(()) => Ok(()),
+            Err(error) => Err(self.fence_io("starting a segment after missing offsets failed", &error)),
+        }
+    }
+
+    /// Creates a segment at `to`. Returns it with the files to sync, including those that complete the `full`
+    /// segment.
+    async fn prepare_jump(
+        &mut self,
+        full: &mut Segment,
+        to: Offset,
+    ) -> io::Result<(Segment, Vec<Arc<dyn File>>)> {
+        let mut files = vec![full.file.clone()];
+        if full.size > 0 {
+            files.append(&mut self.finish(full).await?);
+        }
+        self.write_epochs(&self.epochs).await?;
+        let path = join(&self.dir, &segment_file(to, SegmentFile::Log));
+        let file = self.disk.open(&path, Open::Write).await?;
+        file.set_len(0).await?;
+        files.push(file.clone());
+        files.append(&mut snapshots::write(&self.disk, &self.dir, to, &self.producers).await?);
+        Ok((Segment::empty(to, file, self.config.index_interval_bytes), files))
+    }
+
+    /// Ends the active segment where the `next` one starts. Only the recovery point can tell such a gap from
+    /// a missing segment, so it is raised to the end of the gap, durably, before anything is appended.
+    async fn jump(
+        &mut self,
+        mut full: Segment,
+        next: Segment,
+        mut files: Vec<Arc<dyn File>>,
+        now: Timestamp,
+    ) -> io::Result<()> {
+        let to = next.base;
+        files.extend(std::mem::take(&mut self.unsynced).into_values());
+        files.append(&mut self.unsynced_others);
+        for result in self.disk.sync_many(&files).await {
+            result?;
+        }
+        self.unsynced_dirs.insert(self.dir.clone());
+        for dir in std::mem::take(&mut self.unsynced_dirs) {
+            self.disk.sync_dir(&dir).await?;
+        }
+        self.snapshots.insert(to);
+        // the next sync notifies the requests that wait for this offset to be durable
+        self.unsynced.insert(to, next.file.clone());
+        self.active = next;
+        self.active_created = now;
+        (full.end, full.has_holes) = (to, true);
+        match full.size > 0 {
+            true => Arc::make_mut(&mut self.rolled).push(Arc::new(full)),
+            // an empty segment is removed, and the previous one ends here instead
+            false => self.extend_last_to(to, full.base).await?,
+        }
+        self.check_invariants();
+        self.writer.raise(to);
+        let points = self.writer.points();
+        let mut written = points.flush().await;
+        if points.reserve().release_if_full(&written).await {
+            written = points.flush().await;
+        }
+        written
+    }
+
+    /// Removes the empty segment at `empty`. The previous segment now ends at `to`.
+    async fn extend_last_to(&mut self, to: Offset, empty: Offset) -> io::Result<()> {
+        let rolled = Arc::make_mut(&mut self.rolled);
+        let last = rolled.last_mut().expect("a log with records has a segment with records");
+        let last = Arc::make_mut(last);
+        (last.end, last.has_holes) = (to, true);
+        self.snapshots.remove(&empty);
+        remove_segments(&self.disk, &self.dir, &[empty]).await
+    }
+}
+
+/// The state of an empty log before it restarted at an earlier offset.
+struct Before {
+    active: Segment,
+    start: Offset,
+    producers: Producers,
+    epochs: Arc<LeaderEpochs>,
+    snapshots: BTreeSet<Offset>,
+}
+
+impl Before {
+    /// Restores the old state, because the batch was not written.
+    fn restore(self, log: &mut Log) {
+        log.active = self.active;
+        log.start = self.start;
+        log.producers = self.producers;
+        log.epochs = self.epochs;
+        log.snapshots = self.snapshots;
+        log.check_invariants();
+    }
+}

@@ -1,0 +1,12 @@
+//! The changes that the writer makes to an open log: appends, truncations, and the deletion of old records.
+
+pub(crate) mod append;
+pub(crate) mod compacted_transactions;
+mod follower_append;
+pub(crate) mod log_start;
+mod replace;
+mod replay;
+pub(crate) mod retain;
+pub mod roll;
+pub(crate) mod snapshots;
+mod truncate;

@@ -1,0 +1,236 @@
+//! Computes the state of a log after a truncation: its last segment with its indexes in memory, and the
+//! producers. It only reads.
+//!
+//! Damage stays in the log, as when a log is opened, and reading continues at the next batch that can be
+//! identified. A batch counts only if its checksum is right.
+
+use std::ops::Range;
+
+use milena_batch::{BatchHeader, MAGIC};
+use milena_probe::{always, reachable};
+use milena_runtime::io;
+use milena_types::{Offset, Timestamp};
+
+use super::{compacted_transactions, snapshots};
+use crate::Log;
+use crate::producers::{ProducerBatch, Producers};
+use crate::segment::index::{BatchShape, IndexBuilder};
+use crate::segment::scan::{Scan, Step};
+use crate::segment::{Segment, SegmentIndex};
+
+/// How many positions are tried to find a batch after damage. Each costs a read.
+const PLACES_MAX: usize = 256;
+
+/// The state of a log after a truncation.
+pub(crate) struct Replayed {
+    /// Its last segment.
+    pub last: Segment,
+    /// The number of segments.
+    pub keep: usize,
+    /// The producers of the remaining records.
+    pub producers: Producers,
+    /// The damaged offsets that were found, and the position of the next batch if readers need it.
+    pub damaged: Vec<(Range<Offset>, Option<u32>)>,
+}
+
+/// The reason why a log cannot be truncated to an offset.
+pub(crate) struct InDamage {
+    /// The offset to which it can be truncated instead.
+    pub offset: Offset,
+    /// The description of the damage.
+    pub reason: String,
+}
+
+/// The data at the current position.
+enum Here {
+    /// A complete batch, with its producer fields.
+    Batch(u64, BatchHeader, Option<ProducerBatch>),
+    /// A batch with corrupted records.
+    Rotten(u64, BatchHeader),
+    /// Damage. The next batch that can be identified has this offset and position.
+    Gap(Offset, u32),
+    /// The end of the segment, or data that does not matter.
+    End,
+    /// Damage without an identifiable batch after it.
+    Lost(String),
+}
+
+impl Log {
+    /// The state of the log if it ended at `offset`, which must be in the log. It is computed from the newest
+    /// snapshot at or before the last remaining segment, and the records after it.
+    pub(crate) async fn replay(&mut self, offset: Offset) -> io::Result<Result<Replayed, InDamage>> {
+        let mut segments: Vec<Segment> = self.rolled.iter().map(|segment| (**segment).clone()).collect();
+        segments.push(self.active.clone());
+        let keep = segments.partition_point(|segment| segment.base <= offset);
+        segments.truncate(keep);
+        let mut last = segments.last().expect("the log starts at or before the offset").clone();
+        let bounds = (segments[0].base, last.base);
+        let (known, mut producers) =
+            snapshots::newest(&self.disk, &self.dir, &mut self.snapshots, bounds, Timestamp::NONE).await?;
+        if self.config.compacted {
+            let cleaned_to = self.writer.points().cleaned().get(&self.dir).unwrap_or(Offset::ZERO);
+            compacted_transactions::forget(&mut producers, known, &segments, cleaned_to).await?;
+        }
+        let cut = last.base;
+        let mut replay = Replay { log: self, offset, known, producers, damaged: Vec::new() };
+        for segment in segments.iter().filter(|segment| segment.end > known || segment.base == cut) {
+            match replay.segment(segment, segment.base == cut).await? {
+                Ok(replayed) => last = replayed,
+                Err(lost) => return Ok(Err(lost)),
+            }
+        }
+        let Replay { mut producers, damaged, .. } = replay;
+        if let Some(aborted) = last.aborted.take() {
+            last.aborted = Some(aborted.ends_below(last.end).await?);
+        }
+        producers.restore_age(&self.producers);
+        always!(last.base == cut && last.end <= offset);
+        Ok(Ok(Replayed { last, keep, producers, damaged }))
+    }
+}
+
+struct Replay<'a> {
+    log: &'a Log,
+    offset: Offset,
+    /// The offset up to which the producers are known.
+    known: Offset,
+    producers: Producers,
+    damaged: Vec<(Range<Offset>, Option<u32>)>,
+}
+
+impl Replay<'_> {
+    /// Reads `segment` up to the offset, and returns it in its new state. `is_cut`: it is the last remaining
+    /// segment.
+    async fn segment(&mut self, segment: &Segment, is_cut: bool) -> io::Result<Result<Segment, InDamage>> {
+        let index = IndexBuilder::new(segment.base, self.log.config.index_interval_bytes);
+        let index = SegmentIndex::Growing(index);
+        let (size, end, has_holes) = (0, segment.base, false);
+        let mut last = Segment { size, end, has_holes, index, ..segment.clone() };
+        // a file that is too short has lost data
+        let len = u32::try_from(segment.file.len().await?).unwrap_or(u32::MAX);
+        let segment = &Segment { size: segment.size.min(len), ..segment.clone() };
+        let mut scan = self.scan(segment, 0, segment.base);
+        loop {
+            let from = scan.next_offset();
+            let (position, header) = match self.here(&mut scan, segment).await? {
+                Here::Batch(position, header, producer) => {
+                    if header.next_offset() > self.offset {
+                        break;
+                    }
+                    if let Some(producer) = producer.filter(|_| header.base_offset >= self.known) {
+                        self.producers.learn(&producer, header.base_offset, Timestamp::NONE);
+                    }
+                    (position, header)
+                }
+                Here::Rotten(_, header) if header.next_offset() > self.offset => break,
+                Here::Rotten(position, header) => {
+                    self.damaged.push((header.base_offset..header.next_offset(), None));
+                    (position, header)
+                }
+                Here::Gap(to, place) => {
+                    reachable!("log: a truncation continued after damage");
+                    self.damaged.push((from..to, Some(place)));
+                    continue;
+                }
+                Here::End => break,
+                Here::Lost(reason) if is_cut && self.offset > self.log.start => {
+                    return Ok(Err(InDamage { offset: from.max(self.log.start), reason }));
+                }
+                Here::Lost(reason) => {
+                    let (log, segment) = (&self.log.dir, segment.base);
+                    tracing::warn!(%log, %segment, reason, "the producers in the rest of this segment are not known");
+                    break;
+                }
+            };
+            last.growing_mut().batch(BatchShape {
+                position: position as u32,
+                len: header.total_len() as u32,
+                last_offset: header.last_offset(),
+                max_timestamp: header.max_timestamp,
+            });
+            last.size = scan.position() as u32;
+            last.end = scan.next_offset();
+            last.has_holes |= header.base_offset > from;
+        }
+        Ok(Ok(last))
+    }
+
+    /// Whether the batch has the leader epoch that is known for its offset. No checksum covers the epoch.
+    fn has_right_epoch(&self, header: &BatchHeader) -> bool {
+        let known = self.log.epochs.epoch_at(header.base_offset);
+        known.is_none_or(|epoch| epoch == header.partition_leader_epoch)
+    }
+
+    fn scan(&self, segment: &Segment, position: u64, next: Offset) -> Scan {
+        let scan = Scan::new(segment.file.clone(), u64::from(segment.size), next, None);
+        scan.over(self.log.config.compacted).from(position)
+    }
+
+    /// Reads the data at the position of `scan` in `segment`, and moves the scan after it.
+    async fn here(&self, scan: &mut Scan, segment: &Segment) -> io::Result<Here> {
+        let (position, from) = (scan.position(), scan.next_offset());
+        let reason = match scan.step().await? {
+            Step::Batch { position, batch } => {
+                let header = batch.header;
+                if self.has_right_epoch(&header) {
+                    return Ok(Here::Batch(position, header, Some(ProducerBatch::of(&batch))));
+                }
+                // do not compare the next batches with this one
+                *scan = self.scan(segment, scan.position(), scan.next_offset());
+                return Ok(Here::Rotten(position, header));
+            }
+            Step::Legacy { position, header, .. } => return Ok(Here::Batch(position, header, None)),
+            Step::End if from < segment.end.min(self.offset) && !segment.has_holes => {
+                "the segment ends too early".to_owned()
+            }
+            Step::End => return Ok(Here::End),
+            Step::Fault(_) if from >= self.offset => return Ok(Here::End),
+            Step::Fault(fault) => fault.reason().to_owned(),
+        };
+        reachable!("log: a truncation met damage");
+        let is_end = scan.position() == u64::from(segment.size);
+        if !is_end && let Some((position, header)) = scan.step_over(segment.end, Some(segment.end)).await? {
+            return Ok(Here::Rotten(position, header));
+        }
+        match self.behind(segment, position, from).await? {
+            Some((place, next)) if next <= self.offset => {
+                *scan = self.scan(segment, u64::from(place), next);
+                Ok(Here::Gap(next, place))
+            }
+            _ => Ok(Here::Lost(reason)),
+        }
+    }
+
+    /// The first identifiable batch after damage at `position`, where the record at `from` was expected. It
+    /// looks at the positions known from scrubbing and from the index.
+    async fn behind(
+        &self,
+        segment: &Segment,
+        position: u64,
+        from: Offset,
+    ) -> io::Result<Option<(u32, Offset)>> {
+        let mut places: Vec<u32> = self.log.damaged.resumes(from..segment.end).collect();
+        places.extend(match &segment.index {
+            SegmentIndex::Growing(index) => index.offsets().iter().map(|entry| entry.position).collect(),
+            // index entries are hints
+            SegmentIndex::Files(files) => files
+                .offsets()
+                .all()
+                .await
+                .map_or_else(|_| Vec::new(), |entries| entries.iter().map(|entry| entry.position).collect()),
+        });
+        places.retain(|place| u64::from(*place) > position && *place < segment.size);
+        places.sort_unstable();
+        places.dedup();
+        for place in places.into_iter().take(PLACES_MAX) {
+            let found = self.scan(segment, u64::from(place), from).intact_here().await?;
+            let follows = |header: &BatchHeader| {
+                header.magic == MAGIC && header.base_offset > from && header.next_offset() <= segment.end
+            };
+            if let Some(header) = found.filter(follows) {
+                return Ok(Some((place, header.base_offset)));
+            }
+        }
+        Ok(None)
+    }
+}

@@ -1,0 +1,131 @@
+//! Deletes the segments that `retention::plan` selects. The steps, any of which a crash may interrupt:
+//!
+//! 1. Roll the active segment if it is among them, durably.
+//! 2. Sync the snapshot with the producers of the deleted records.
+//! 3. Raise the log start offset, durably. From then on, the old segments are no longer part of the log.
+//! 4. Remove them from the view for readers.
+//! 5. Rename their files, and queue them for deletion.
+//!
+//! Readers with an old view or an open file can continue.
+
+use std::sync::Arc;
+
+use milena_probe::{always, reachable};
+use milena_runtime::{EntryKind, io};
+use milena_types::{LogStartOffset, Offset, Timestamp};
+
+use crate::directory::deletion_queue::Deletion;
+use crate::names::{DELETED_SUFFIX, is_aside, join, segment_of};
+use crate::retention::{Plan, SegmentAge, plan};
+use crate::segment::Segment;
+use crate::{Log, LogError};
+
+/// The result of a retention run.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Retained {
+    /// The deleted segments, and the reasons.
+    pub plan: Plan,
+    /// The new log start offset.
+    pub log_start_offset: LogStartOffset,
+}
+
+impl Log {
+    /// Deletes the segments that the topic's retention settings do not keep, but none above `bound`: the high
+    /// watermark or the last stable offset. If the disk is full, the next run deletes the rest. After a
+    /// deletion, publish a new view to readers.
+    pub async fn retain(&mut self, bound: Offset, now: Timestamp) -> Result<Retained, LogError> {
+        self.check_not_fenced()?;
+        always!(bound <= self.active.end, "the high watermark is not above the log end offset");
+        if !self.queue_deletions().await {
+            // deleting more segments now could leave the old ones with a gap after them
+            return Ok(Retained { plan: Plan::default(), log_start_offset: self.log_start_offset() });
+        }
+        let ages: Vec<SegmentAge> = self.segments().map(Segment::age).collect();
+        let mut plan = plan(&ages, self.start, bound, self.config.retention, now);
+        if plan.roll_active && !self.roll_to_delete(now).await? {
+            plan = Plan { delete: plan.delete - 1, roll_active: false, ..plan };
+        }
+        if plan.delete > 0 {
+            let first_kept = self.segments().nth(plan.delete).expect("the active segment stays").base;
+            // appends may have rolled the segment again while its snapshot was still being synced
+            self.sync_snapshot(first_kept).await.map_err(|error| self.fence_retention(error))?;
+            self.raise_start(first_kept, bound).await?;
+            let gone = self.detach(plan.delete);
+            tracing::info!(log = %self.dir, start = %self.start, segments = gone.len(), below_start = plan.below_start,
+                by_size = plan.by_size, by_time = plan.by_time, "segments deleted");
+            self.gone.extend(gone);
+            self.queue_deletions().await;
+        }
+        Ok(Retained { plan, log_start_offset: self.log_start_offset() })
+    }
+
+    fn segments(&self) -> impl Iterator<Item = &Segment> {
+        self.rolled.iter().map(|segment| &**segment).chain([&self.active])
+    }
+
+    /// Starts a new segment, durably. If the old segments were deleted without it, the log would lose its
+    /// offsets. Returns false if there was no space.
+    pub(crate) async fn roll_to_delete(&mut self, now: Timestamp) -> Result<bool, LogError> {
+        match self.roll(now).await {
+            Ok(()) => {}
+            Err(error) if crate::is_no_space(&error) => return Ok(false),
+            Err(error) => return Err(self.fence_retention(error)),
+        }
+        reachable!("log: the active segment was rolled to be deleted");
+        let (disk, dir) = (self.disk.clone(), self.dir.clone());
+        match disk.sync(&self.active.file).await {
+            Ok(()) => {}
+            Err(error) => return Err(self.fence_retention(error)),
+        }
+        disk.sync_dir(&dir).await.map_err(|error| self.fence_retention(error))?;
+        Ok(true)
+    }
+
+    fn fence_retention(&mut self, error: io::Error) -> LogError {
+        self.fence(format!("rolling a segment failed: {error}"));
+        LogError::Io { dir: self.dir.clone(), what: "rolling a segment failed", error }
+    }
+
+    /// Removes the `count` oldest segments from the view for readers.
+    fn detach(&mut self, count: usize) -> Vec<Offset> {
+        always!(count <= self.rolled.len(), "the active segment is never detached");
+        let gone: Vec<Offset> =
+            Arc::make_mut(&mut self.rolled).drain(..count).map(|segment| segment.base).collect();
+        self.snapshots.retain(|offset| !gone.contains(offset));
+        always!(self.segments().next().is_some_and(|first| first.base <= self.start));
+        self.check_invariants();
+        gone
+    }
+
+    /// Queues the files of removed segments for deletion. After an error, the next retention run or the next
+    /// opening of the log retries. Returns whether all files were renamed.
+    async fn queue_deletions(&mut self) -> bool {
+        if self.gone.is_empty() {
+            return true;
+        }
+        match self.rename_gone().await {
+            Ok(()) => self.gone.clear(),
+            Err(error) => {
+                tracing::warn!(log = %self.dir, %error, "the files of deleted segments could not be renamed yet");
+            }
+        }
+        self.gone.is_empty()
+    }
+
+    /// Renames all files of the removed segments, and adds them to the deletion queue.
+    async fn rename_gone(&self) -> io::Result<()> {
+        for entry in self.disk.list(&self.dir).await? {
+            let is_gone = segment_of(&entry.name).is_some_and(|base| self.gone.contains(&base));
+            let has_last_name = entry.name.ends_with(DELETED_SUFFIX) || is_aside(&entry.name);
+            if !is_gone || entry.kind != EntryKind::File || has_last_name {
+                continue;
+            }
+            let path = join(&self.dir, &entry.name);
+            let last_name = format!("{path}{DELETED_SUFFIX}");
+            self.disk.rename(&path, &last_name).await?;
+            let trash = self.writer.points().deletion_queue();
+            trash.delete_later(Deletion::File(last_name), self.config.file_delete_delay_ms);
+        }
+        Ok(())
+    }
+}
