@@ -6,7 +6,8 @@
 //! always gives the same run. Nothing here may read a real clock, a real disk or process-wide state. Only
 //! `executor/` names madsim and starts threads.
 //!
-//! A test that asserts exact times or counts drives a [`SteppedWorld`] instead.
+//! A test that asserts exact times or counts drives a [`SteppedWorld`] instead. One that crashes a machine at every
+//! step uses a [`CrashDisk`].
 //!
 //! A power loss keeps only what was synced:
 //!
@@ -44,6 +45,7 @@ compile_error!(
 );
 
 mod clock;
+mod crash_disk;
 mod disk;
 mod double;
 mod entropy;
@@ -55,6 +57,7 @@ mod node;
 mod options;
 mod port;
 mod run;
+mod shuffled;
 mod state;
 mod stepped;
 mod task;
@@ -63,6 +66,7 @@ mod volume;
 mod world;
 
 pub use clock::{DRIFT_PPM_MAX, EPOCH_MS};
+pub use crash_disk::CrashDisk;
 pub use disk::DiskControl;
 pub use double::{Divergence, double_run, double_run_with};
 pub use entropy::{Ratio, Salt, Stream};
@@ -71,6 +75,7 @@ pub use net::{CONNECT_TIMEOUT_NS, Frame, SEND_FILE_CHUNK, Side};
 pub use node::{Node, start};
 pub use options::{Options, WINDOW};
 pub use run::{RunResult, run, run_with};
+pub use shuffled::block_on;
 pub use state::machine::{NodeStats, Start};
 pub use state::network::connection::GIVE_UP_NS;
 pub use state::network::link::Link;

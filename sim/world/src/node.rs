@@ -133,6 +133,20 @@ impl Node {
     /// # Panics
     /// If a process runs already.
     pub fn boot(&self, start: Start) {
+        let incarnation = self.start_process();
+        self.world.lock().nodes[self.index].start = Some(start.clone());
+
+        let runtime = Port::runtime(&self.world, self.index, incarnation);
+        let node = self.clone();
+        let main = async move {
+            start(runtime).await;
+            node.exited(incarnation);
+        };
+        task::spawn(&self.world, self.index, incarnation, "main", Box::pin(main));
+    }
+
+    /// Starts a process without tasks, turns the machine on if needed, and returns the number of the process.
+    pub(crate) fn start_process(&self) -> u64 {
         let mut state = self.world.lock();
         let now = now_ns();
         assert!(!state.nodes[self.index].up, "{} runs already", state.nodes[self.index].name);
@@ -148,17 +162,9 @@ impl Node {
         node.incarnation += 1;
         node.up = true;
         node.stats.boots += 1;
-        node.start = Some(start.clone());
         let incarnation = node.incarnation;
         state.note(self.index, "boot", &[incarnation], || format!("incarnation {incarnation}"));
-        drop(state);
-        let runtime = Port::runtime(&self.world, self.index, incarnation);
-        let node = self.clone();
-        let main = async move {
-            start(runtime).await;
-            node.exited(incarnation);
-        };
-        task::spawn(&self.world, self.index, incarnation, "main", Box::pin(main));
+        incarnation
     }
 
     /// Starts the last process again.

@@ -15,7 +15,7 @@ use crate::volume::faults::DiskStats;
 
 /// The simulated world of a run. Clones stand for the same world.
 #[derive(Clone)]
-pub struct World(Arc<Mutex<State>>);
+pub struct World(pub(crate) Arc<Mutex<State>>);
 
 impl World {
     pub(crate) fn new(options: Options) -> World {

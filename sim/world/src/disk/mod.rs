@@ -10,7 +10,7 @@ use std::task::{Poll, Waker};
 use bytes::Bytes;
 use milena_runtime::Open;
 
-pub(crate) use seam::SimFile;
+pub(crate) use seam::{SimFile, without_lock};
 
 use crate::entropy::{Salt, Stream};
 use crate::state::State;
@@ -30,7 +30,7 @@ pub struct DiskControl {
 
 impl State {
     /// The volume at `path` of `node`, created if needed.
-    fn volume_made(&mut self, node: usize, path: &str) -> &mut Volume {
+    pub(crate) fn volume_made(&mut self, node: usize, path: &str) -> &mut Volume {
         if !self.nodes[node].volumes.contains_key(path) {
             let generation = self.serial();
             self.nodes[node].volumes.insert(path.to_owned(), Volume::new(generation));

@@ -144,7 +144,11 @@ impl Access {
         let id = state.serial();
         let mut random = state.stream(Salt::Faults, node).clone();
         let volume = state.volume(self)?;
-        let effects = known_effects.unwrap_or_else(|| volume.faults.effects(op, path, &mut random));
+        let mut effects = known_effects.unwrap_or_else(|| volume.faults.effects(op, path, &mut random));
+        if known_effects.is_none() {
+            let may_create = op == DiskOp::Open && numbers[0] != Open::Read as u64;
+            volume.follow_script(op, path, may_create, &mut effects);
+        }
         volume.begun_ops[op as usize] += 1;
         volume.op_watchers.drain(..).for_each(Waker::wake);
         let (began, range) = (volume.next_seq(), volume.profile.range(op));
@@ -203,6 +207,13 @@ impl Future for Unstalled<'_> {
 struct SimDisk {
     access: Arc<Access>,
     mount: u64,
+}
+
+/// The disk at `path` as the process of `port` sees it, without the lock that a mount takes.
+pub(crate) fn without_lock(port: Port, path: &str, generation: u64) -> Arc<dyn Disk> {
+    let access = Arc::new(Access { port, disk: path.to_owned(), generation });
+    // No real mount has this number.
+    Arc::new(SimDisk { access, mount: 0 })
 }
 
 impl Drop for SimDisk {
@@ -292,6 +303,9 @@ impl SimDisk {
         }
         if effects.eio {
             volume.stats.eio_syncs += 1;
+            if effects.drops_all {
+                volume.stats.dropped_dirty += volume.take_dirty(file.ino, call.began).len() as u64;
+            }
             volume.sync_failed(file.ino, call.began, &mut call.random);
             return Err(errno(EIO));
         }
@@ -304,11 +318,18 @@ impl SimDisk {
         let mut state = self.access.port.world.lock();
         let mut random = state.stream(Salt::Faults, self.access.port.node).clone();
         let mut effects = |file: &Option<&SimFile>| match (file, state.volume(&self.access)) {
-            (Some(file), Ok(volume)) => volume.faults.effects(DiskOp::Sync, &file.path, &mut random),
+            (Some(file), Ok(volume)) => {
+                let mut effects = volume.faults.effects(DiskOp::Sync, &file.path, &mut random);
+                volume.follow_script(DiskOp::Sync, &file.path, false, &mut effects);
+                effects
+            }
             _ => FaultEffects::default(),
         };
         let effects_of_each = targets.iter().map(&mut effects).collect();
         *state.stream(Salt::Faults, self.access.port.node) = random;
+        if let Ok(Volume { script: Some(script), .. }) = state.volume(&self.access) {
+            script.sync_calls.push(targets.len());
+        }
         effects_of_each
     }
 }
@@ -360,6 +381,9 @@ impl Disk for SimDisk {
                 return plain(Err(io::ErrorKind::NotADirectory.into()));
             }
             volume.stats.dir_syncs += 1;
+            if let Some(script) = &mut volume.script {
+                script.synced_dirs.push(dir.to_owned());
+            }
             volume.dir_synced(ino, call.began);
             plain(Ok(()))
         })
@@ -460,6 +484,9 @@ impl SimFile {
             take = random.between(1, take as u64 - 1) as usize;
             volume.stats.short_reads += 1;
         }
+        if let Some(script) = &mut volume.script {
+            script.bytes_read += take as u64;
+        }
         let file = volume.file(self.ino).ok_or_else(|| errno(EIO))?;
         Ok(&file.cache[from..from + take])
     }
@@ -559,8 +586,11 @@ impl File for SimFile {
     fn len<'a>(&'a self) -> BoxFuture<'a, io::Result<u64>> {
         Box::pin(async move {
             let mut state = self.access.port.world.lock();
-            let len =
-                state.volume(&self.access)?.file(self.ino).ok_or_else(|| errno(EIO))?.cache.len() as u64;
+            let volume = state.volume(&self.access)?;
+            if volume.is_failure_due() {
+                return Err(errno(EIO));
+            }
+            let len = volume.file(self.ino).ok_or_else(|| errno(EIO))?.cache.len() as u64;
             state.note(self.access.port.node, "disk-len", &[len], || format!("{} {len}", self.path));
             Ok(len)
         })

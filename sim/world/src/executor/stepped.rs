@@ -14,6 +14,8 @@ use std::task::{Context, Poll, Wake, Waker};
 
 use milena_runtime::BoxFuture;
 
+use crate::entropy::Stream;
+
 /// [`block_on`] gives up after the clock has moved this often.
 const CLOCK_MOVES_MAX: u32 = 1_000_000;
 
@@ -21,12 +23,21 @@ thread_local! {
     /// `None` on a thread without a stepped world.
     static NOW_NS: Cell<Option<u64>> = const { Cell::new(None) };
     static READY: RefCell<VecDeque<Arc<Job>>> = const { RefCell::new(VecDeque::new()) };
+    /// If set, it picks the next of the ready tasks.
+    static ORDER: RefCell<Option<Stream>> = const { RefCell::new(None) };
     static TIMERS: RefCell<BTreeMap<u64, Vec<Waker>>> = const { RefCell::new(BTreeMap::new()) };
 }
 
 /// Makes this the executor of the current thread.
 pub(crate) fn enter() {
     NOW_NS.set(NOW_NS.get().or(Some(0)));
+    ORDER.set(None);
+}
+
+/// Like [`enter`], but `order` picks the next of the ready tasks.
+pub(crate) fn enter_shuffled(order: Stream) {
+    enter();
+    ORDER.set(Some(order));
 }
 
 /// Runs tasks until none is ready.
@@ -95,7 +106,13 @@ fn fire_next_timers(end_ns: u64) -> bool {
 }
 
 fn next_job() -> Option<Arc<Job>> {
-    let job = READY.with_borrow_mut(VecDeque::pop_front)?;
+    let job = READY.with_borrow_mut(|ready| {
+        let index = ORDER.with_borrow_mut(|order| match order {
+            Some(order) if ready.len() > 1 => order.below(ready.len() as u64),
+            _ => 0,
+        });
+        ready.remove(index as usize)
+    })?;
     job.is_ready.store(false, Ordering::Relaxed);
     Some(job)
 }

@@ -50,7 +50,7 @@ impl Volume {
         }
     }
 
-    fn take_dirty(&mut self, ino: Ino, upto: u64) -> Vec<Dirty> {
+    pub(crate) fn take_dirty(&mut self, ino: Ino, upto: u64) -> Vec<Dirty> {
         let Some(file) = self.file_mut(ino) else { return Vec::new() };
         let split = file.dirty.partition_point(|dirty| dirty.seq < upto);
         let later = file.dirty.split_off(split);
@@ -103,7 +103,7 @@ impl Volume {
     }
 
     /// Makes the pending changes of names that `covered` selects durable, in their order.
-    fn make_names_durable(&mut self, covered: impl Fn(u64) -> bool) {
+    pub(crate) fn make_names_durable(&mut self, covered: impl Fn(u64) -> bool) {
         let (now, later) = std::mem::take(&mut self.name_ops).into_iter().partition(|op| covered(op.seq));
         self.name_ops = later;
         let now: Vec<super::model::NameOp> = now;
@@ -167,6 +167,7 @@ impl Volume {
     pub(crate) fn crash(&mut self, random: &mut Stream) {
         self.stats.crashes += 1;
         self.crash_files(random);
+        self.crash_unordered_names(random);
         self.crash_names(random);
         for inode in self.inodes.values_mut() {
             match inode {

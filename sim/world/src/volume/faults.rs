@@ -109,6 +109,8 @@ impl DiskFault {
 #[derive(Clone, Copy, Default, Debug)]
 pub(crate) struct FaultEffects {
     pub(crate) eio: bool,
+    /// A sync that fails writes nothing at all.
+    pub(crate) drops_all: bool,
     pub(crate) enospc: bool,
     pub(crate) short: bool,
     pub(crate) misdirect: bool,
@@ -189,6 +191,21 @@ pub enum Loss {
     Torn,
     /// Everything survives.
     Nothing,
+}
+
+/// The planned faults of a disk, each with the number of operations before it, and what the disk has done.
+#[derive(Default)]
+pub(crate) struct Script {
+    pub(crate) fail_in: Option<u64>,
+    /// Counts only the operations that need space. The disk stays full.
+    pub(crate) full_in: Option<u64>,
+    pub(crate) evict_in: Option<u64>,
+    /// How many operations failed because of this script.
+    pub(crate) failures: u64,
+    /// The number of files in each sync.
+    pub(crate) sync_calls: Vec<usize>,
+    pub(crate) synced_dirs: Vec<String>,
+    pub(crate) bytes_read: u64,
 }
 
 /// The duration of operations: least and most, in nanoseconds.

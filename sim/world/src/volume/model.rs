@@ -1,5 +1,5 @@
 //! A disk as a value: files with a page cache and durable bytes, directories with current and durable names. It has
-//! no time and no faults. Only `crash.rs` changes what is durable.
+//! no time and no faults. `crash.rs` decides what becomes durable.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -8,7 +8,7 @@ use std::task::Waker;
 use bytes::Bytes;
 use milena_runtime::{Entry, EntryKind, Open, Space};
 
-use super::faults::{DiskOp, DiskProfile, DiskStats, Faults, Loss};
+use super::faults::{DiskOp, DiskProfile, DiskStats, Faults, Loss, Script};
 
 /// What a device writes atomically: a torn write keeps or loses whole sectors.
 pub const SECTOR: usize = 512;
@@ -88,6 +88,17 @@ impl NameChange {
     }
 }
 
+/// Which unsynced changes of names survive a power loss.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum NameOrder {
+    /// The oldest ones of each directory.
+    Journal,
+    /// In each directory either the oldest ones, or any.
+    Any,
+    /// Those whose bit is set. The oldest change has the lowest bit.
+    Chosen(u64),
+}
+
 /// A write that is not in the page cache yet.
 pub(crate) struct PendingWrite {
     pub(crate) ino: Ino,
@@ -109,6 +120,8 @@ pub(crate) struct Volume {
     pub(crate) stalled: bool,
     /// What a power loss does, if that is not random.
     pub(crate) loss: Option<Loss>,
+    pub(crate) name_order: NameOrder,
+    pub(crate) script: Option<Script>,
     pub(crate) waiting: Vec<Waker>,
     /// How many syncs made names in the root durable, and tasks that wait for the next.
     pub(crate) root_syncs: u64,
@@ -142,6 +155,8 @@ impl Volume {
             capacity: None,
             stalled: false,
             loss: None,
+            name_order: NameOrder::Journal,
+            script: None,
             waiting: Vec::new(),
             root_syncs: 0,
             root_watchers: Vec::new(),

@@ -1,5 +1,6 @@
 //! Tests of the simulated world, through its public API.
 
+mod crash_disk;
 mod disk;
 mod double;
 mod net;
