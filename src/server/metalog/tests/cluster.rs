@@ -1,15 +1,12 @@
 //! Three voters, each with its own disk, that exchange messages through a port in memory (even seeds) or over
-//! Kafka's protocol on connections in memory (odd seeds).
-#[path = "support/network.rs"]
-mod network;
+//! Kafka's protocol on the simulated network (odd seeds).
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
+use std::slice::from_ref;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use crate::support::disk::CrashDisk;
-use crate::support::run::World;
 use crate::support::state::{Reader, Truth, follow, frequent_snapshots, put};
 use crate::support::{config, record, replay};
 use milena_log::{Committer, RecoveryPoints};
@@ -25,24 +22,20 @@ use milena_types::{DirectoryId, ErrorCode, NodeId, Offset, Uuid};
 use milena_wire::messages::add_raft_voter_request::{AddRaftVoterRequest, Listener};
 use milena_wire::messages::api_versions_response::{ApiVersion, ApiVersionsResponse};
 use milena_wire::{ApiKey, Str};
-use network::{NodeNetwork, TestNetwork, node_at, port_of};
+use milena_world::{CrashDisk, DiskOp, World, block_on};
 
 type Nodes = Arc<Mutex<BTreeMap<NodeId, MetaLog>>>;
 
 const CLUSTER: &str = "4L6g3nShT-eMCtK--X86sw";
 const LISTENER: &str = "CONTROLLER";
+const PORT: u16 = 9093;
 
-/// Connects the nodes.
-#[derive(Clone, Default)]
-struct Wire {
-    nodes: Nodes,
-    network: TestNetwork,
-    servers: Arc<Mutex<BTreeMap<NodeId, Server>>>,
-}
-
+/// Delivers requests in memory, unless the link between the two machines is blocked.
+#[derive(Clone)]
 struct Port {
     from: NodeId,
-    wire: Wire,
+    world: World,
+    nodes: Nodes,
 }
 
 impl QuorumPort for Port {
@@ -52,15 +45,16 @@ impl QuorumPort for Port {
         endpoints: Vec<Endpoint>,
         request: Request,
     ) -> BoxFuture<'static, Result<Reply, SendError>> {
-        let (from, to) = (self.from, node_at(endpoints[0].port));
-        let wire = self.wire.clone();
+        let Port { from, world, nodes } = self.clone();
+        let to = (1..=3).map(NodeId).find(|id| host(*id) == endpoints[0].host).expect("a voter");
+        let is_cut = move || world.is_blocked(&world.node(&host(from)), &world.node(&host(to)));
         Box::pin(async move {
-            if wire.network.is_cut(from, to) {
+            if is_cut() {
                 return Err(SendError::Lost);
             }
-            let node = wire.nodes.lock().unwrap().get(&to).cloned().ok_or(SendError::Refused)?;
+            let node = nodes.lock().unwrap().get(&to).cloned().ok_or(SendError::Refused)?;
             let reply = node.ask(request).await.ok_or(SendError::Lost)?;
-            if wire.network.is_cut(from, to) { Err(SendError::Lost) } else { Ok(reply) }
+            if is_cut() { Err(SendError::Lost) } else { Ok(reply) }
         })
     }
 }
@@ -103,6 +97,10 @@ fn rpc() -> RpcPortConfig {
     }
 }
 
+fn host(id: NodeId) -> String {
+    format!("node{id}")
+}
+
 fn directory(id: i32) -> DirectoryId {
     Uuid::from_entropy(id as u64, 7)
 }
@@ -110,18 +108,15 @@ fn directory(id: i32) -> DirectoryId {
 fn voter(id: i32) -> Voter {
     Voter {
         key: ReplicaKey { id: NodeId(id), directory: directory(id) },
-        endpoints: vec![Endpoint {
-            name: LISTENER.into(),
-            host: "localhost".into(),
-            port: port_of(NodeId(id)),
-        }],
+        endpoints: vec![Endpoint { name: LISTENER.into(), host: host(NodeId(id)), port: PORT }],
         kraft_versions: (0, 1),
     }
 }
 
 struct Cluster {
     world: World,
-    wire: Wire,
+    nodes: Nodes,
+    servers: Mutex<BTreeMap<NodeId, Server>>,
     /// Whether the nodes use Kafka's protocol.
     uses_kafka: bool,
     config: MetaLogConfig,
@@ -134,10 +129,16 @@ impl Cluster {
     }
 
     fn with(seed: u64, count: i32, config: MetaLogConfig) -> Cluster {
-        let (world, wire, uses_kafka) = (World::new(seed), Wire::default(), seed % 2 == 1);
-        let mut cluster = Cluster { world, wire, uses_kafka, config, disks: BTreeMap::new() };
+        let mut cluster = Cluster {
+            world: World::shuffled(seed),
+            nodes: Nodes::default(),
+            servers: Mutex::default(),
+            uses_kafka: seed % 2 == 1,
+            config,
+            disks: BTreeMap::new(),
+        };
         for id in 1..=count {
-            let disk = CrashDisk::new(seed.wrapping_mul(31).wrapping_add(id as u64));
+            let disk = CrashDisk::of(&cluster.world, &host(NodeId(id)));
             let form = MetaFormat {
                 node_id: NodeId(id),
                 cluster_id: CLUSTER.into(),
@@ -145,7 +146,7 @@ impl Cluster {
                 voters: (1..=count).map(voter).collect(),
                 bootstrap_records: Vec::new(),
             };
-            cluster.world.block_on(format(&cluster.world.runtime(), &disk.mount(), form)).unwrap();
+            block_on(format(&disk.runtime(), &disk.mount(), form)).unwrap();
             cluster.disks.insert(NodeId(id), disk);
         }
         for id in 1..=count {
@@ -154,15 +155,17 @@ impl Cluster {
         cluster
     }
 
+    /// Starts a new process on the machine `id`.
     fn start(&self, id: NodeId) {
-        let network = Arc::new(NodeNetwork { own: id, network: self.wire.network.clone() });
-        let (rt, disk) = (Runtime { network, ..self.world.runtime() }, self.disks[&id].mount());
+        self.disks[&id].kill();
+        let rt = self.disks[&id].runtime();
+        let disk = self.disks[&id].mount();
         let config = MetaLogConfig { local: voter(id.get()).key, ..self.config.clone() };
         let own_port = RpcPort::new(&rt, rpc());
         let peers = Peers {
             port: match self.uses_kafka {
                 true => Arc::new(own_port.clone()),
-                false => Arc::new(Port { from: id, wire: self.wire.clone() }),
+                false => Arc::new(Port { from: id, world: self.world.clone(), nodes: self.nodes.clone() }),
             },
             endpoints: voter(id.get()).endpoints,
             configured: Vec::new(),
@@ -170,42 +173,55 @@ impl Cluster {
             timeouts: Timeouts::default(),
             auto_join: false,
         };
-        let node = self.world.block_on(async {
+        let node = block_on(async {
             let points = RecoveryPoints::load(&rt, &disk).await.unwrap();
             let committer = Committer::start(&rt, Lane::Control, disk.clone());
             MetaLog::join(&rt, &disk, &points, committer, config, peers).await.unwrap()
         });
         if self.uses_kafka {
-            let listener = self.world.block_on(rt.network.listen("localhost", port_of(id))).unwrap();
+            let listener = block_on(rt.network.listen(&host(id), PORT)).unwrap();
             let service = Arc::new(QuorumService(node.clone(), own_port));
             let server = milena_rpc::serve(&rt, LISTENER, listener, service, Limits::default());
-            self.wire.servers.lock().unwrap().insert(id, server);
+            self.servers.lock().unwrap().insert(id, server);
         }
-        self.wire.nodes.lock().unwrap().insert(id, node);
+        self.nodes.lock().unwrap().insert(id, node);
     }
 
-    /// Cuts the power of all nodes, which may lose unsynced data, and restarts them.
-    fn power_loss(self, seed: u64) -> Cluster {
-        let Cluster { world, wire, uses_kafka, config, disks } = self;
-        assert!(uses_kafka || wire.network.connections() == 0);
-        wire.nodes.lock().unwrap().clear();
-        world.kill();
-        for disk in disks.values() {
+    /// Cuts the power of all nodes, which may lose unsynced data, and restarts them on a network that works.
+    fn power_loss(&self) {
+        for disk in self.disks.values() {
             disk.power_loss();
         }
-        let cluster = Cluster { world: World::new(seed), wire: Wire::default(), uses_kafka, config, disks };
-        for id in cluster.disks.keys() {
-            cluster.start(*id);
+        self.nodes.lock().unwrap().clear();
+        self.world.heal_all();
+        for id in self.disks.keys() {
+            self.start(*id);
         }
-        cluster
+    }
+
+    /// Breaks the connections of `id`, and lets nothing pass to it or from it. All other links work.
+    fn isolate(&self, id: NodeId) {
+        self.world.heal_all();
+        let Some(isolated) = self.disks.get(&id) else { return };
+        for (other_id, other) in &self.disks {
+            if *other_id != id {
+                self.world.reset_connections(&isolated.node, &other.node);
+                self.world.partition(from_ref(&isolated.node), from_ref(&other.node));
+            }
+        }
+    }
+
+    /// The runtime of a machine outside the quorum.
+    fn outsider(&self, name: &str) -> Runtime {
+        CrashDisk::of(&self.world, name).runtime()
     }
 
     fn node(&self, id: NodeId) -> MetaLog {
-        self.wire.nodes.lock().unwrap()[&id].clone()
+        self.nodes.lock().unwrap()[&id].clone()
     }
 
     fn sleep(&self, millis: u64) {
-        self.world.block_on(self.world.runtime().sleep(Duration::from_millis(millis)));
+        block_on(self.world.sleep(Duration::from_millis(millis)));
     }
 
     /// Waits until one of `ids` reports that it leads.
@@ -225,7 +241,7 @@ impl Cluster {
     /// Appends records at `leader` and waits until they are committed.
     fn append(&self, leader: NodeId, leadership: Leadership, names: &[&str]) -> Offset {
         let node = self.node(leader);
-        self.world.block_on(async {
+        block_on(async {
             let last =
                 node.append(leadership.epoch, names.iter().map(|name| record(name)).collect()).await.unwrap();
             node.committed_to(last).await.unwrap();
@@ -236,8 +252,17 @@ impl Cluster {
     /// The committed records that `id` returns up to `last`.
     fn committed(&self, id: NodeId, last: Offset) -> Vec<String> {
         let node = self.node(id);
-        let all = self.world.block_on(async { replay(&mut node.subscribe(Offset(0)), last).await });
+        let all = block_on(async { replay(&mut node.subscribe(Offset(0)), last).await });
         all.into_iter().map(|(_, name)| name).collect()
+    }
+}
+
+impl Drop for Cluster {
+    /// Otherwise its nodes would go on while the next cluster of the test runs.
+    fn drop(&mut self) {
+        for node in self.world.nodes() {
+            node.kill();
+        }
     }
 }
 
@@ -260,15 +285,15 @@ fn an_isolated_leader_is_replaced_and_truncates_its_uncommitted_records() {
         let cluster = Cluster::new(100 + seed, 3);
         let (old, leadership) = cluster.leader(&[1, 2, 3]);
         cluster.append(old, leadership, &["committed"]);
-        cluster.wire.network.isolate([old]);
+        cluster.isolate(old);
         // durable on this node only
         let isolated = cluster.node(old);
-        cluster.world.block_on(isolated.append(leadership.epoch, vec![record("lost")])).unwrap();
+        block_on(isolated.append(leadership.epoch, vec![record("lost")])).unwrap();
         let others: Vec<i32> = (1..=3).filter(|id| NodeId(*id) != old).collect();
         let (new, next) = cluster.leader(&others);
         assert!(next.epoch > leadership.epoch);
         let last = cluster.append(new, next, &["after"]);
-        cluster.wire.network.isolate([]);
+        cluster.world.heal_all();
         for id in 1..=3 {
             assert_eq!(cluster.committed(NodeId(id), last), ["committed", "after"], "seed {seed}, node {id}");
         }
@@ -282,7 +307,7 @@ fn a_stopped_leader_is_replaced_and_can_rejoin() {
         let (old, leadership) = cluster.leader(&[1, 2, 3]);
         let before = cluster.append(old, leadership, &["a"]);
         let node = cluster.node(old);
-        cluster.world.block_on(node.shutdown()).unwrap();
+        block_on(node.shutdown()).unwrap();
         let others: Vec<i32> = (1..=3).filter(|id| NodeId(*id) != old).collect();
         let (new, next) = cluster.leader(&others);
         let last = cluster.append(new, next, &["b"]);
@@ -301,7 +326,7 @@ fn a_stopped_leader_is_replaced_and_can_rejoin() {
 fn acknowledged_records_survive_a_power_loss_of_all_nodes() {
     let (mut kept, mut rounds) = (0, 0);
     for seed in 0..12 {
-        let mut cluster = Cluster::new(300 + seed, 3);
+        let cluster = Cluster::new(300 + seed, 3);
         let acknowledged: Arc<Mutex<BTreeMap<Offset, String>>> = Arc::default();
         for round in 0..4u64 {
             let (leader, leadership) = cluster.leader(&[1, 2, 3]);
@@ -315,13 +340,13 @@ fn acknowledged_records_survive_a_power_loss_of_all_nodes() {
                     }
                 }
             };
-            cluster.world.run(busy, 200 + 977 * ((seed + round) % 7));
-            cluster = cluster.power_loss(seed * 10 + round);
+            cluster.world.kill_within(200 + 977 * ((seed + round) % 7), busy);
+            cluster.power_loss();
             let (leader, leadership) = cluster.leader(&[1, 2, 3]);
             let end = cluster.append(leader, leadership, &["end"]);
             for id in 1..=3 {
                 let node = cluster.node(NodeId(id));
-                let all = cluster.world.block_on(async { replay(&mut node.subscribe(Offset(0)), end).await });
+                let all = block_on(async { replay(&mut node.subscribe(Offset(0)), end).await });
                 let seen: BTreeMap<Offset, String> = all.into_iter().collect();
                 for (offset, name) in acknowledged.lock().unwrap().iter() {
                     assert_eq!(
@@ -345,15 +370,14 @@ fn all_nodes_return_the_same_records_after_partitions() {
         let mut expected = Vec::new();
         for round in 0..12u64 {
             let cut = NodeId(1 + ((seed * 7 + round * 3 + round / 4) % 4) as i32);
-            cluster.wire.network.isolate([]);
             // node 4 does not exist, so in some rounds all links work
-            cluster.wire.network.isolate([cut]);
+            cluster.isolate(cut);
             cluster.sleep(300 * (round % 5));
             let (leader, leadership) = cluster.leader(&[1, 2, 3]);
             let name = format!("{round}");
             let node = cluster.node(leader);
-            let rt = cluster.world.runtime();
-            let committed = cluster.world.block_on(async {
+            let rt = cluster.disks[&leader].runtime();
+            let committed = block_on(async {
                 let Ok(last) = node.append(leadership.epoch, vec![record(&name)]).await else { return None };
                 rt.timeout(Duration::from_millis(800), node.committed_to(last)).await.ok()?.ok()?;
                 Some(last)
@@ -361,7 +385,7 @@ fn all_nodes_return_the_same_records_after_partitions() {
             // a record without an acknowledgement may survive or not
             expected.extend(committed.map(|_| name));
         }
-        cluster.wire.network.isolate([]);
+        cluster.world.heal_all();
         cluster.sleep(12_000);
         let (leader, leadership) = cluster.leader(&[1, 2, 3]);
         let end = cluster.append(leader, leadership, &["end"]);
@@ -382,12 +406,12 @@ fn adding_an_unknown_voter_makes_the_leader_open_no_connection() {
     let cluster = Cluster::new(501, 3);
     assert!(cluster.uses_kafka);
     let (leader, _) = cluster.leader(&[1, 2, 3]);
-    let unknown = NodeId(77);
-    let network = Arc::new(NodeNetwork { own: NodeId(9), network: cluster.wire.network.clone() });
-    let rt = Runtime { network, ..cluster.world.runtime() };
-    let codes: Vec<i16> = cluster.world.block_on(async {
-        let _listening = rt.network.listen("localhost", port_of(unknown)).await.unwrap();
-        let client = RpcClient::connect(&rt, "localhost", port_of(leader), "tool").await.unwrap();
+    let unknown = cluster.outsider("elsewhere");
+    cluster.world.alias("nowhere", &cluster.world.node("elsewhere"));
+    let mut listener = block_on(unknown.network.listen("elsewhere", PORT)).unwrap();
+    let rt = cluster.outsider("tool");
+    let codes: Vec<i16> = block_on(async {
+        let client = RpcClient::connect(&rt, &host(leader), PORT, "tool").await.unwrap();
         let mut codes = Vec::new();
         for (voter_id, name) in [(77, "elsewhere"), (1, "elsewhere"), (78, "nowhere")] {
             let request = AddRaftVoterRequest {
@@ -396,7 +420,7 @@ fn adding_an_unknown_voter_makes_the_leader_open_no_connection() {
                 listeners: vec![Listener {
                     name: Str::from(LISTENER),
                     host: Str::copy_from(name),
-                    port: port_of(unknown),
+                    port: PORT,
                     ..Default::default()
                 }],
                 cluster_id: Some(Str::from(CLUSTER)),
@@ -408,7 +432,9 @@ fn adding_an_unknown_voter_makes_the_leader_open_no_connection() {
         codes
     });
     let (timeout, duplicate) = (ErrorCode::RequestTimedOut.code(), ErrorCode::DuplicateVoter.code());
-    assert_eq!((codes, cluster.wire.network.connections_to(unknown)), (vec![timeout, duplicate, timeout], 0));
+    assert_eq!(codes, [timeout, duplicate, timeout]);
+    let accepted = block_on(unknown.timeout(Duration::from_secs(1), listener.accept()));
+    assert!(accepted.is_err(), "the leader connected to the unknown voter");
 }
 
 #[test]
@@ -417,8 +443,7 @@ fn a_vote_request_does_not_wait_behind_a_fetch() {
     assert!(cluster.uses_kafka);
     let (leader, leadership) = cluster.leader(&[1, 2, 3]);
     let end = cluster.append(leader, leadership, &["last"]).next();
-    let network = Arc::new(NodeNetwork { own: NodeId(9), network: cluster.wire.network.clone() });
-    let rt = Runtime { network, ..cluster.world.runtime() };
+    let rt = cluster.outsider("observer");
     let port = RpcPort::new(&rt, rpc());
     let observer = voter(9).key;
     let ask = |request| port.ask(Peer::Node(leader), voter(leader.get()).endpoints, request);
@@ -426,7 +451,7 @@ fn a_vote_request_does_not_wait_behind_a_fetch() {
     let log = LogEnd { epoch, end };
     let fetch = FetchRequest { replica: observer, epoch, log, high_watermark: Some(end), may_wait: true };
     let vote = VoteRequest { voter: None, candidate: observer, epoch, log, pre_vote: true };
-    cluster.world.block_on(async {
+    block_on(async {
         let mut fetched = ask(Request::Fetch(fetch));
         milena_runtime::select! {
             _ = &mut fetched => panic!("there is nothing to fetch"),
@@ -444,7 +469,7 @@ fn a_vote_request_does_not_wait_behind_a_fetch() {
 fn put_more(cluster: &Cluster, truth: &Truth, ids: &[i32], from: u64, count: u64) -> Offset {
     let (leader, leadership) = cluster.leader(ids);
     let node = cluster.node(leader);
-    cluster.world.block_on(async {
+    block_on(async {
         let mut last = Offset(0);
         for value in from..from + count {
             let key = format!("key{}", value % 5);
@@ -468,14 +493,14 @@ fn wait_until_read(cluster: &Cluster, reader: &Reader, end: Offset) {
 }
 
 fn follow_all(cluster: &Cluster, truth: &Truth) -> Vec<Reader> {
-    (1..=3).map(|id| follow(&cluster.world, &cluster.node(NodeId(id)), truth)).collect()
+    (1..=3).map(|id| follow(&cluster.disks[&NodeId(id)], &cluster.node(NodeId(id)), truth)).collect()
 }
 
 /// Isolates the `nth` follower of three nodes. Returns it and the other two.
 fn isolate_follower(cluster: &Cluster, nth: usize) -> (NodeId, Vec<i32>) {
     let (leader, _) = cluster.leader(&[1, 2, 3]);
     let isolated = (1..=3).map(NodeId).filter(|id| *id != leader).nth(nth).unwrap();
-    cluster.wire.network.isolate([isolated]);
+    cluster.isolate(isolated);
     (isolated, (1..=3).filter(|id| NodeId(*id) != isolated).collect())
 }
 
@@ -493,7 +518,7 @@ fn a_follower_that_is_far_behind_gets_a_snapshot() {
         let (leader, _) = cluster.leader(&others);
         let start = cluster.node(leader).log_start_offset();
         assert!(start > cluster.node(isolated).high_watermark().unwrap().offset(), "seed {seed}: {start}");
-        cluster.wire.network.isolate([]);
+        cluster.world.heal_all();
         let end = put_more(&cluster, &truth, &[1, 2, 3], 105, 20);
         for reader in &readers {
             wait_until_read(&cluster, reader, end);
@@ -507,21 +532,30 @@ fn a_follower_that_is_far_behind_gets_a_snapshot() {
 
 #[test]
 fn all_nodes_agree_after_power_losses_during_snapshot_transfers() {
+    let mut interrupted = 0;
     let mut compared = 0;
     for seed in 0..16u64 {
         let truth = Truth::default();
-        let mut cluster = Cluster::with(700 + seed, 3, frequent_snapshots());
+        let cluster = Cluster::with(700 + seed, 3, frequent_snapshots());
         let mut value = 0;
         for round in 0..5u64 {
             let readers = follow_all(&cluster, &truth);
-            let (_, others) = isolate_follower(&cluster, (seed % 2) as usize);
+            let (isolated, others) = isolate_follower(&cluster, (seed % 2) as usize);
             put_more(&cluster, &truth, &others, value, 40);
             value += 40;
-            cluster.wire.network.isolate([]);
-            let (rt, polls) = (cluster.world.runtime(), 300 + 61 * ((seed * 5 + round * 11) % 50));
-            cluster.world.run(rt.sleep(Duration::from_secs(3600)), polls);
+            cluster.world.heal_all();
+            let disk = &cluster.disks[&isolated];
+            let mut polls = 300 + 61 * ((seed * 5 + round * 11) % 50);
+            if round % 2 == 0 {
+                // a transfer is short, so count from the follower's next write
+                let written = disk.control.operated(DiskOp::Write, 1);
+                let _ = block_on(disk.runtime().timeout(Duration::from_secs(30), written));
+                polls = seed * 5 + round;
+            }
+            cluster.world.kill_within(polls, cluster.world.sleep(Duration::from_secs(3600)));
+            interrupted += u32::from(disk.paths().iter().any(|path| path.ends_with(".part")));
             drop(readers);
-            cluster = cluster.power_loss(seed * 10 + round);
+            cluster.power_loss();
         }
         let readers = follow_all(&cluster, &truth);
         let end = put_more(&cluster, &truth, &[1, 2, 3], value, 5);
@@ -535,6 +569,7 @@ fn all_nodes_agree_after_power_losses_during_snapshot_transfers() {
         }
         compared += truth.compared();
     }
+    assert!(interrupted > 0, "the test is too weak: no transfer was interrupted");
     assert!(compared > 50, "the test is too weak: {compared} snapshots were read");
 }
 
@@ -553,9 +588,9 @@ fn a_log_that_ends_before_its_snapshot_restarts_at_the_snapshots_end() {
     let bytes = cluster.disks[&leader].contents(&path).unwrap();
     // as if the power failed after the snapshot was renamed and before the log was changed
     cluster.disks[&isolated].plant(&path, &bytes);
-    let cluster = cluster.power_loss(802);
+    cluster.power_loss();
     assert_eq!(cluster.node(isolated).log_start_offset(), newest.end);
-    let reader = follow(&cluster.world, &cluster.node(isolated), &truth);
+    let reader = follow(&cluster.disks[&isolated], &cluster.node(isolated), &truth);
     let end = put_more(&cluster, &truth, &[1, 2, 3], 65, 5);
     wait_until_read(&cluster, &reader, end);
     assert_eq!(reader.known().1.values().max(), Some(&69));

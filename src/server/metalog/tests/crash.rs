@@ -5,11 +5,10 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use crate::support::disk::CrashDisk;
-use crate::support::run::World;
 use crate::support::{config, formatted, name, record, replay, start, start_with};
 use milena_metalog::{MetaEvent, MetaLog, MetaLogError, MetaSubscription};
 use milena_types::{LeaderEpoch, Offset};
+use milena_world::{CrashDisk, block_on};
 
 /// What the node has promised.
 #[derive(Default)]
@@ -73,10 +72,9 @@ async fn follow(tail: &mut MetaSubscription, ledger: &Arc<Mutex<Ledger>>) {
     }
 }
 
-fn check(disk: &CrashDisk, seed: u64, ledger: &Arc<Mutex<Ledger>>) {
-    let world = World::new(seed);
-    world.block_on(async {
-        let metalog = start(&world, disk).await;
+fn check(disk: &CrashDisk, ledger: &Arc<Mutex<Ledger>>) {
+    block_on(async {
+        let metalog = start(disk).await;
         let leadership = metalog.until_leader().await.unwrap();
         let mut all = metalog.subscribe(Offset::ZERO);
         let mut seen = BTreeMap::new();
@@ -107,7 +105,6 @@ fn check(disk: &CrashDisk, seed: u64, ledger: &Arc<Mutex<Ledger>>) {
         ledger.lost = lost as u64;
         ledger.committed.extend(seen);
     });
-    world.kill();
     disk.kill();
 }
 
@@ -118,17 +115,15 @@ fn a_crash_at_any_poll_breaks_no_promise() {
         let disk = formatted(seed);
         let ledger = Arc::new(Mutex::new(Ledger::default()));
         for incarnation in 0..6 {
-            let world = World::new(seed * 1000 + incarnation);
             let polls = 37 * (seed + 1) * (incarnation + 3) % 1500;
             let shared = ledger.clone();
-            world.run(async { live(start(&world, &disk).await, shared, incarnation).await }, polls);
-            world.kill();
+            disk.world.kill_within(polls, async { live(start(&disk).await, shared, incarnation).await });
             match (seed + incarnation) % 4 {
-                0 => disk.kill(),
+                0 => {} // the page cache survives
                 1 => disk.power_loss_losing_all(),
                 _ => disk.power_loss(),
             }
-            check(&disk, seed, &ledger);
+            check(&disk, &ledger);
         }
         let ledger = ledger.lock().unwrap();
         lost += ledger.lost;
@@ -144,15 +139,13 @@ fn a_crash_during_startup_never_repeats_an_epoch() {
         let disk = formatted(polls);
         let ledger = Arc::new(Mutex::new(Ledger::default()));
         for incarnation in 0..3 {
-            let world = World::new(polls * 10 + incarnation);
             let before = ledger.lock().unwrap().epoch;
             let shared = ledger.clone();
-            world.run(async { live(start(&world, &disk).await, shared, incarnation).await }, polls);
-            world.kill();
+            disk.world.kill_within(polls, async { live(start(&disk).await, shared, incarnation).await });
             disk.power_loss_losing_all();
             led += u64::from(ledger.lock().unwrap().epoch > before);
         }
-        check(&disk, polls, &ledger);
+        check(&disk, &ledger);
     }
     assert!(led > 100, "the test is too weak: led {led} times");
 }
@@ -160,20 +153,17 @@ fn a_crash_during_startup_never_repeats_an_epoch() {
 #[test]
 fn an_unsynced_append_may_be_lost_and_is_not_exposed() {
     let disk = formatted(9);
-    let world = World::new(9);
-    world.block_on(async {
-        let metalog = start(&world, &disk).await;
+    block_on(async {
+        let metalog = start(&disk).await;
         metalog.until_leader().await.unwrap();
         let last = metalog.append(LeaderEpoch(1), vec![record("kept")]).await.unwrap();
         metalog.committed_to(last).await.unwrap();
         metalog.append(LeaderEpoch(1), vec![record("lost")]).await.unwrap();
         assert!(metalog.high_watermark().unwrap().offset() <= Offset(5));
     });
-    world.kill();
     disk.power_loss_losing_all();
-    let world = World::new(10);
-    world.block_on(async {
-        let metalog = start(&world, &disk).await;
+    block_on(async {
+        let metalog = start(&disk).await;
         let epoch = metalog.until_leader().await.unwrap().epoch;
         assert_eq!(epoch, LeaderEpoch(2));
         let last = metalog.append(epoch, vec![record("next")]).await.unwrap();
@@ -188,12 +178,11 @@ fn after_a_disk_error_the_log_reports_it_and_promises_nothing() {
     let mut runs = (0, 0);
     for failing in 0..220 {
         let disk = formatted(failing);
-        let world = World::new(failing);
         disk.fail_in(failing);
         let promised = Arc::new(Mutex::new(Vec::new()));
         let shared = promised.clone();
-        let cause: Option<MetaLogError> = world.block_on(async {
-            let metalog = match start_with(&world, &disk, config()).await {
+        let cause: Option<MetaLogError> = block_on(async {
+            let metalog = match start_with(&disk, config()).await {
                 Ok(metalog) => metalog,
                 Err(cause) => return Some(cause),
             };
@@ -229,11 +218,9 @@ fn after_a_disk_error_the_log_reports_it_and_promises_nothing() {
             }
             None => runs.1 += 1,
         }
-        world.kill();
         disk.power_loss();
-        let world = World::new(failing);
-        world.block_on(async {
-            let metalog = start(&world, &disk).await;
+        block_on(async {
+            let metalog = start(&disk).await;
             metalog.until_leader().await.unwrap();
             let promised = promised.lock().unwrap().clone();
             if let Some((last, _)) = promised.last() {

@@ -1,6 +1,6 @@
 //! Opens files that Apache Kafka 4.3.1 wrote, and writes files for Kafka's tools.
 //!
-//! To check ours, run `cargo test -p milena-metalog --test kafka_files` and then
+//! To check ours, run `cargo test -p milena-metalog kafka_files` and then
 //! `kafka-dump-log --cluster-metadata-decoder --files F` for the two files under
 //! `$CARGO_TARGET_DIR/tmp/metalog-dump`. It must print every record, and `isvalid: true` for every batch.
 #![allow(
@@ -9,21 +9,19 @@
     reason = "a test world may hold a bare lock, and this one writes real files"
 )]
 
-use crate::support::disk::CrashDisk;
-use crate::support::run::World;
-use crate::support::{NODE, formatted, record, start};
+use crate::support::{NODE, empty, formatted, record, start};
 use milena_metalog::{MetaEvent, names, quorum_state};
 use milena_types::{LeaderEpoch, Offset};
 use milena_wire::metadata_record::MetadataRecord;
+use milena_world::{CrashDisk, block_on};
 
 const LOG: &str = "__cluster_metadata-0/00000000000000000000.log";
 
 fn kafka_disk() -> CrashDisk {
-    let disk = CrashDisk::new(1);
-    let world = World::new(1);
+    let disk = empty(1);
     let mounted = disk.mount();
-    world.block_on(mounted.create_dir(names::DIR)).unwrap();
-    world.block_on(mounted.sync_dir("")).unwrap();
+    block_on(mounted.create_dir(names::DIR)).unwrap();
+    block_on(mounted.sync_dir("")).unwrap();
     disk.plant("meta.properties", include_bytes!("golden/kafka-4.3.1/meta.properties"));
     for (name, content) in [
         (
@@ -43,9 +41,8 @@ fn kafka_disk() -> CrashDisk {
 #[test]
 fn the_directory_of_a_stopped_kafka_can_be_used() {
     let disk = kafka_disk();
-    let world = World::new(1);
-    world.block_on(async {
-        let metalog = start(&world, &disk).await;
+    block_on(async {
+        let metalog = start(&disk).await;
         let leadership = metalog.until_leader().await.unwrap();
         assert_eq!(leadership.epoch, LeaderEpoch(2), "Kafka led epoch 1");
         let mut subscription = metalog.subscribe(Offset::ZERO);
@@ -76,9 +73,8 @@ fn the_directory_of_a_stopped_kafka_can_be_used() {
 #[test]
 fn our_first_batch_equals_kafkas_except_for_timestamps() {
     let disk = formatted(1);
-    let world = World::new(1);
-    world.block_on(async {
-        let metalog = start(&world, &disk).await;
+    block_on(async {
+        let metalog = start(&disk).await;
         metalog.until_leader().await.unwrap();
     });
     let kafkas = include_bytes!("golden/kafka-4.3.1/00000000000000000000.log");
@@ -97,9 +93,8 @@ fn our_first_batch_equals_kafkas_except_for_timestamps() {
 fn files_for_kafkas_tools_are_written() {
     let disk = formatted(2);
     for epoch in 1..3 {
-        let world = World::new(2);
-        world.block_on(async {
-            let metalog = start(&world, &disk).await;
+        block_on(async {
+            let metalog = start(&disk).await;
             metalog.until_leader().await.unwrap();
             let records = vec![record("retention.ms"), record("cleanup.policy")];
             metalog.append(LeaderEpoch(epoch), records).await.unwrap();

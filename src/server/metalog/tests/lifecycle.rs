@@ -1,13 +1,14 @@
 //! The life of a single node: format, start, lead, append, commit, read, stop and restart. The tests check
 //! the order of events and the files on the disk.
 
-use crate::support::disk::CrashDisk;
-use crate::support::run::World;
-use crate::support::{NODE, config, format_with, formatted, name, record, replay, start, start_with, voter};
+use crate::support::{
+    NODE, config, empty, format_with, formatted, name, record, replay, start, start_with, voter,
+};
 use milena_metalog::{
     AppendError, Leadership, MetaEvent, MetaLogConfig, MetaLogError, MetaSubscription, names, quorum_state,
 };
 use milena_types::{HighWatermark, LeaderEpoch, NodeId, Offset, Uuid};
+use milena_world::{CrashDisk, block_on};
 
 fn led(epoch: i32) -> Leadership {
     Leadership { epoch: LeaderEpoch(epoch), leader: Some(NODE), is_self: true }
@@ -38,8 +39,8 @@ async fn events(subscription: &mut MetaSubscription, until: Leadership) -> Vec<S
 
 #[test]
 fn formatting_writes_kafkas_files_only_once() {
-    let (world, disk) = (World::new(1), CrashDisk::new(1));
-    world.block_on(format_with(&world, &disk, vec![voter(1)])).unwrap();
+    let disk = empty(1);
+    block_on(format_with(&disk, vec![voter(1)])).unwrap();
     assert_eq!(
         disk.paths(),
         [
@@ -48,7 +49,7 @@ fn formatting_writes_kafkas_files_only_once() {
             "meta.properties"
         ]
     );
-    let again = world.block_on(format_with(&world, &disk, vec![voter(1)]));
+    let again = block_on(format_with(&disk, vec![voter(1)]));
     assert_eq!(again, Err(MetaLogError::AlreadyFormatted { directory: "/data".into() }));
     disk.power_loss_losing_all();
     assert_eq!(disk.paths().len(), 3, "all files are durable");
@@ -57,21 +58,18 @@ fn formatting_writes_kafkas_files_only_once() {
 #[test]
 fn an_interrupted_formatting_can_be_repeated() {
     for polls in 0..80 {
-        let disk = CrashDisk::new(polls);
-        let world = World::new(polls);
-        let finished = world.run(format_with(&world, &disk, vec![voter(1)]), polls);
-        world.kill();
+        let disk = empty(polls);
+        let finished = disk.world.kill_within(polls, format_with(&disk, vec![voter(1)]));
         disk.power_loss();
-        let world = World::new(polls);
-        let again = world.block_on(format_with(&world, &disk, vec![voter(1)]));
+        let again = block_on(format_with(&disk, vec![voter(1)]));
         match finished {
             Some(_) => assert!(matches!(again, Err(MetaLogError::AlreadyFormatted { .. }))),
             None => {
                 assert!(matches!(again, Ok(()) | Err(MetaLogError::AlreadyFormatted { .. })), "{again:?}")
             }
         }
-        let metalog = world.block_on(start(&world, &disk));
-        world.block_on(metalog.until_leader()).unwrap();
+        let metalog = block_on(start(&disk));
+        block_on(metalog.until_leader()).unwrap();
     }
 }
 
@@ -80,17 +78,14 @@ fn formatting_without_voters_removes_those_of_an_interrupted_formatting() {
     const CHECKPOINT: &str = "__cluster_metadata-0/00000000000000000000-0000000000.checkpoint";
     let mut left = 0;
     for polls in 0..80 {
-        let disk = CrashDisk::new(polls);
-        let world = World::new(polls);
-        let finished = world.run(format_with(&world, &disk, vec![voter(1)]), polls);
-        world.kill();
+        let disk = empty(polls);
+        let finished = disk.world.kill_within(polls, format_with(&disk, vec![voter(1)]));
         disk.power_loss();
         if finished.is_some() || disk.contents("meta.properties").is_some() {
             continue;
         }
         left += u32::from(disk.contents(CHECKPOINT).is_some());
-        let world = World::new(polls);
-        world.block_on(format_with(&world, &disk, Vec::new())).unwrap();
+        block_on(format_with(&disk, Vec::new())).unwrap();
         disk.power_loss_losing_all();
         assert!(disk.contents("meta.properties").is_some(), "{polls}");
         assert_eq!(
@@ -110,10 +105,9 @@ fn a_metadata_log_with_records_is_not_formatted_over() {
     for path in [SEGMENT, SNAPSHOT] {
         let disk = formatted(1);
         if path == SEGMENT {
-            let world = World::new(1);
-            let metalog = world.block_on(start(&world, &disk));
-            world.block_on(metalog.until_leader()).unwrap();
-            world.kill();
+            let metalog = block_on(start(&disk));
+            block_on(metalog.until_leader()).unwrap();
+            disk.kill();
             assert!(!disk.contents(SEGMENT).unwrap().is_empty());
         } else {
             disk.plant(SNAPSHOT, b"a snapshot");
@@ -121,8 +115,7 @@ fn a_metadata_log_with_records_is_not_formatted_over() {
         disk.vanish("meta.properties");
         let all = || disk.paths().into_iter().map(|path| (disk.contents(&path), path)).collect::<Vec<_>>();
         let before = all();
-        let world = World::new(2);
-        let again = world.block_on(format_with(&world, &disk, vec![voter(1)]));
+        let again = block_on(format_with(&disk, vec![voter(1)]));
         let refused = MetaLogError::HoldsRecords { directory: "/data".into(), path: path.to_owned() };
         assert_eq!(again, Err(refused));
         assert_eq!(all(), before, "nothing was changed");
@@ -131,26 +124,25 @@ fn a_metadata_log_with_records_is_not_formatted_over() {
 
 #[test]
 fn an_unformatted_directory_is_rejected() {
-    let (world, disk) = (World::new(1), CrashDisk::new(1));
-    let error = world.block_on(start_with(&world, &disk, config())).err().unwrap();
+    let disk = empty(1);
+    let error = block_on(start_with(&disk, config())).err().unwrap();
     assert_eq!(error, MetaLogError::NotFormatted { directory: "/data".into() });
     assert!(error.to_string().contains("start with an empty directory"), "{error}");
 }
 
 #[test]
 fn several_voters_cannot_start_without_peers() {
-    let (world, disk) = (World::new(1), CrashDisk::new(1));
-    world.block_on(format_with(&world, &disk, vec![voter(1), voter(2), voter(3)])).unwrap();
-    let error = world.block_on(start_with(&world, &disk, config())).err().unwrap();
+    let disk = empty(1);
+    block_on(format_with(&disk, vec![voter(1), voter(2), voter(3)])).unwrap();
+    let error = block_on(start_with(&disk, config())).err().unwrap();
     assert!(error.to_string().starts_with("the voter set has 3 voters"), "{error}");
 }
 
 /// A disk whose log ends with a torn batch that recovery must remove.
 fn torn(seed: u64) -> CrashDisk {
     let disk = formatted(seed);
-    let world = World::new(seed);
-    world.block_on(async {
-        let metalog = start(&world, &disk).await;
+    block_on(async {
+        let metalog = start(&disk).await;
         metalog.until_leader().await.unwrap();
         metalog.committed_to(Offset(2)).await.unwrap();
     });
@@ -165,8 +157,7 @@ const LOG: &str = "__cluster_metadata-0/00000000000000000000.log";
 fn a_rejected_start_changes_nothing_on_the_disk() {
     let rejected = |disk: &CrashDisk, config: MetaLogConfig| {
         let before: Vec<_> = disk.paths().into_iter().map(|path| (disk.contents(&path), path)).collect();
-        let world = World::new(1);
-        let error = world.block_on(start_with(&world, disk, config)).err().unwrap();
+        let error = block_on(start_with(disk, config)).err().unwrap();
         let after: Vec<_> = disk.paths().into_iter().map(|path| (disk.contents(&path), path)).collect();
         assert_eq!(before, after, "{error}");
         error.to_string()
@@ -184,31 +175,32 @@ fn a_rejected_start_changes_nothing_on_the_disk() {
     assert!(error.contains("must not vote twice"), "{error}");
 
     // the voter set in the log is newer than the one in the checkpoint
-    let (world, disk, many) = (World::new(4), CrashDisk::new(4), torn(4));
-    world.block_on(format_with(&world, &disk, vec![voter(1), voter(2)])).unwrap();
+    let disk = empty(4);
+    let many = torn(4);
+    block_on(format_with(&disk, vec![voter(1), voter(2)])).unwrap();
     let checkpoint = disk.contents(&names::bootstrap_checkpoint()).unwrap();
     many.tamper(&names::bootstrap_checkpoint(), |bytes| *bytes = checkpoint);
-    world.block_on(async {
-        let metalog = start(&world, &many).await;
+    block_on(async {
+        let metalog = start(&many).await;
         metalog.until_leader().await.unwrap();
     });
 }
 
 #[test]
 fn a_voter_with_another_directory_id_is_not_formatted() {
-    let (world, disk) = (World::new(1), CrashDisk::new(1));
+    let disk = empty(1);
     let mut other = voter(1);
     other.key.directory = milena_types::Uuid::ONE;
-    let error = world.block_on(format_with(&world, &disk, vec![other])).unwrap_err();
+    let error = block_on(format_with(&disk, vec![other])).unwrap_err();
     assert!(error.to_string().starts_with("node 1 is a voter with the directory id"), "{error}");
     assert!(disk.paths().is_empty(), "nothing was changed");
 }
 
 #[test]
 fn a_node_outside_its_voter_set_can_be_formatted_but_not_started_alone() {
-    let (world, disk) = (World::new(1), CrashDisk::new(1));
-    world.block_on(format_with(&world, &disk, vec![voter(2)])).unwrap();
-    let error = world.block_on(start_with(&world, &disk, config())).err().unwrap();
+    let disk = empty(1);
+    block_on(format_with(&disk, vec![voter(2)])).unwrap();
+    let error = block_on(start_with(&disk, config())).err().unwrap();
     assert!(error.to_string().starts_with("node 1 is not in the voter set"), "{error}");
 }
 
@@ -216,9 +208,8 @@ fn a_node_outside_its_voter_set_can_be_formatted_but_not_started_alone() {
 fn the_first_leader_has_epoch_one() {
     for seed in 0..50 {
         let disk = formatted(seed);
-        let world = World::new(seed);
-        world.block_on(async {
-            let metalog = start(&world, &disk).await;
+        block_on(async {
+            let metalog = start(&disk).await;
             assert!(!metalog.leadership().is_self);
             assert_eq!(metalog.until_leader().await, Ok(led(1)));
             // LeaderChange, KRaftVersion, Voters
@@ -235,9 +226,8 @@ fn the_first_leader_has_epoch_one() {
 fn a_subscriber_sees_all_records_and_leadership_in_order() {
     for seed in 0..50 {
         let disk = formatted(seed);
-        let world = World::new(seed);
-        world.block_on(async {
-            let metalog = start(&world, &disk).await;
+        block_on(async {
+            let metalog = start(&disk).await;
             let mut early = metalog.subscribe(Offset::ZERO);
             assert_eq!(events(&mut early, led(1)).await.last().unwrap(), "this node leads in epoch 1");
             let one = metalog.append(LeaderEpoch(1), vec![record("a"), record("b")]).await;
@@ -261,9 +251,8 @@ fn a_restarted_node_leads_a_higher_epoch_after_replaying_the_log() {
     for seed in 0..50 {
         let disk = formatted(seed);
         for epoch in 1..4 {
-            let world = World::new(seed * 10 + epoch as u64);
-            world.block_on(async {
-                let metalog = start(&world, &disk).await;
+            block_on(async {
+                let metalog = start(&disk).await;
                 let mut subscription = metalog.subscribe(Offset::ZERO);
                 let seen = events(&mut subscription, led(epoch)).await;
                 let committed: Vec<&String> = seen.iter().filter(|event| event.contains("..=")).collect();
@@ -287,9 +276,8 @@ fn a_restarted_node_leads_a_higher_epoch_after_replaying_the_log() {
 #[test]
 fn an_append_in_another_epoch_is_rejected() {
     let disk = formatted(3);
-    let world = World::new(3);
-    world.block_on(async {
-        let metalog = start(&world, &disk).await;
+    block_on(async {
+        let metalog = start(&disk).await;
         let early = metalog.append(LeaderEpoch(0), vec![record("a")]).await;
         assert!(matches!(early, Err(AppendError::NotLeader(_))), "{early:?}");
         metalog.until_leader().await.unwrap();
@@ -309,9 +297,8 @@ fn an_append_in_another_epoch_is_rejected() {
 #[test]
 fn each_decision_is_one_atomic_batch() {
     let disk = formatted(4);
-    let world = World::new(4);
-    world.block_on(async {
-        let metalog = start(&world, &disk).await;
+    block_on(async {
+        let metalog = start(&disk).await;
         metalog.until_leader().await.unwrap();
         let many = (0..200).map(|i| record(&i.to_string())).collect();
         let refused = metalog.append(LeaderEpoch(1), many).await;
@@ -333,10 +320,9 @@ fn each_decision_is_one_atomic_batch() {
 #[test]
 fn a_subscriber_reads_across_segments() {
     let disk = formatted(5);
-    let world = World::new(5);
     let mut expected = Vec::new();
-    world.block_on(async {
-        let metalog = start(&world, &disk).await;
+    block_on(async {
+        let metalog = start(&disk).await;
         metalog.until_leader().await.unwrap();
         let mut tail = metalog.subscribe(Offset::ZERO);
         for i in 0..300 {
@@ -350,9 +336,8 @@ fn a_subscriber_reads_across_segments() {
     });
     assert!(disk.paths().iter().filter(|path| path.ends_with(".log")).count() > 3, "{:?}", disk.paths());
     disk.kill();
-    let world = World::new(6);
-    world.block_on(async {
-        let metalog = start(&world, &disk).await;
+    block_on(async {
+        let metalog = start(&disk).await;
         metalog.until_leader().await.unwrap();
         let mut again = metalog.subscribe(Offset::ZERO);
         assert_eq!(replay(&mut again, expected.last().unwrap().0).await, expected);

@@ -3,12 +3,11 @@
 
 use std::time::Duration;
 
-use crate::support::disk::CrashDisk;
-use crate::support::run::World;
 use crate::support::state::{Facts, KEYS, Reader, Truth, follow, frequent_snapshots, put};
 use crate::support::{formatted, start_with};
 use milena_metalog::MetaLog;
 use milena_types::Offset;
+use milena_world::{CrashDisk, block_on};
 
 /// Appends the values `from..to` and waits until each is committed.
 async fn write(metalog: MetaLog, truth: Truth, from: u64, to: u64) {
@@ -23,14 +22,14 @@ async fn write(metalog: MetaLog, truth: Truth, from: u64, to: u64) {
 }
 
 /// Waits until `reader` has read all committed records.
-async fn caught_up(world: &World, metalog: &MetaLog, reader: &Reader) -> Facts {
+async fn caught_up(disk: &CrashDisk, metalog: &MetaLog, reader: &Reader) -> Facts {
     loop {
         let committed = metalog.high_watermark().map_or(Offset::ZERO, |watermark| watermark.offset());
         let (end, facts) = reader.known();
         if committed > Offset::ZERO && end >= committed {
             return facts;
         }
-        world.runtime().sleep(Duration::from_millis(5)).await;
+        disk.runtime().sleep(Duration::from_millis(5)).await;
     }
 }
 
@@ -42,12 +41,12 @@ fn snapshots_on(disk: &CrashDisk) -> Vec<String> {
 #[test]
 fn snapshots_bound_the_log_and_replace_it_for_new_readers() {
     let disk = formatted(7);
-    let (truth, world) = (Truth::default(), World::new(7));
-    let metalog = world.block_on(start_with(&world, &disk, frequent_snapshots())).unwrap();
-    let reader = follow(&world, &metalog, &truth);
-    world.block_on(write(metalog.clone(), truth.clone(), 0, 200));
-    let before = world.block_on(caught_up(&world, &metalog, &reader));
-    world.block_on(world.runtime().sleep(Duration::from_secs(1)));
+    let truth = Truth::default();
+    let metalog = block_on(start_with(&disk, frequent_snapshots())).unwrap();
+    let reader = follow(&disk, &metalog, &truth);
+    block_on(write(metalog.clone(), truth.clone(), 0, 200));
+    let before = block_on(caught_up(&disk, &metalog, &reader));
+    block_on(disk.runtime().sleep(Duration::from_secs(1)));
     let newest = metalog.newest_snapshot().expect("snapshots were taken");
     let start = metalog.log_start_offset();
     assert!(start > Offset(100) && start <= newest.end, "{start} {newest:?}");
@@ -55,17 +54,16 @@ fn snapshots_bound_the_log_and_replace_it_for_new_readers() {
     assert!(segments.len() <= 4, "{segments:?}");
     assert!(snapshots_on(&disk).len() <= 3, "{:?}", snapshots_on(&disk));
     // a new reader starts with a snapshot
-    let second = follow(&world, &metalog, &truth);
-    assert_eq!(world.block_on(caught_up(&world, &metalog, &second)), before);
+    let second = follow(&disk, &metalog, &truth);
+    assert_eq!(block_on(caught_up(&disk, &metalog, &second)), before);
     assert_eq!(truth.compared(), 1);
-    world.block_on(metalog.shutdown()).unwrap();
-    world.kill();
-    let world = World::new(8);
-    let metalog = world.block_on(start_with(&world, &disk, frequent_snapshots())).unwrap();
+    block_on(metalog.shutdown()).unwrap();
+    disk.kill();
+    let metalog = block_on(start_with(&disk, frequent_snapshots())).unwrap();
     assert_eq!(metalog.log_start_offset(), start);
-    let reader = follow(&world, &metalog, &truth);
-    world.block_on(write(metalog.clone(), truth.clone(), 200, 210));
-    let after = world.block_on(caught_up(&world, &metalog, &reader));
+    let reader = follow(&disk, &metalog, &truth);
+    block_on(write(metalog.clone(), truth.clone(), 200, 210));
+    let after = block_on(caught_up(&disk, &metalog, &reader));
     assert_eq!(truth.compared(), 2);
     assert_eq!(after.values().max(), Some(&209));
     assert_eq!(after, truth.state_at(reader.known().0));
@@ -79,22 +77,19 @@ fn snapshot_and_log_match_the_full_history_after_any_crash() {
         let truth = Truth::default();
         let mut written = 0;
         for round in 0..5u64 {
-            let world = World::new(seed * 10 + round);
-            let metalog = world.block_on(start_with(&world, &disk, frequent_snapshots())).unwrap();
-            let reader = follow(&world, &metalog, &truth);
+            let metalog = block_on(start_with(&disk, frequent_snapshots())).unwrap();
+            let reader = follow(&disk, &metalog, &truth);
             let writing = write(metalog.clone(), truth.clone(), written, written + 60);
-            world.run(writing, 150 + 37 * ((seed * 7 + round * 3) % 40));
+            disk.world.kill_within(150 + 37 * ((seed * 7 + round * 3) % 40), writing);
             written += 60;
             drop(reader);
-            world.kill();
             disk.power_loss();
             crashes += 1;
         }
-        let world = World::new(seed);
-        let metalog = world.block_on(start_with(&world, &disk, frequent_snapshots())).unwrap();
-        let reader = follow(&world, &metalog, &truth);
-        world.block_on(metalog.until_leader()).unwrap();
-        let state = world.block_on(caught_up(&world, &metalog, &reader));
+        let metalog = block_on(start_with(&disk, frequent_snapshots())).unwrap();
+        let reader = follow(&disk, &metalog, &truth);
+        block_on(metalog.until_leader()).unwrap();
+        let state = block_on(caught_up(&disk, &metalog, &reader));
         assert_eq!(state, truth.state_at(reader.known().0), "seed {seed}");
         for (key, value) in &truth.0.lock().unwrap().acknowledged {
             assert!(
@@ -103,7 +98,7 @@ fn snapshot_and_log_match_the_full_history_after_any_crash() {
             );
         }
         // a snapshot may still be in progress
-        world.block_on(world.runtime().sleep(Duration::from_secs(1)));
+        block_on(disk.runtime().sleep(Duration::from_secs(1)));
         let unfinished: Vec<String> =
             disk.paths().into_iter().filter(|path| path.ends_with(".part")).collect();
         assert_eq!(unfinished, Vec::<String>::new(), "seed {seed}");
@@ -119,25 +114,24 @@ fn snapshot_and_log_match_the_full_history_after_any_crash() {
 fn a_corrupted_snapshot_is_skipped_only_if_the_log_covers_it() {
     for (retention_bytes, is_covered) in [(None, true), (Some(1), false)] {
         let disk = formatted(3);
-        let (truth, world) = (Truth::default(), World::new(3));
+        let truth = Truth::default();
         let mut config = frequent_snapshots();
         config.snapshots.retention_bytes = retention_bytes;
-        let metalog = world.block_on(start_with(&world, &disk, config.clone())).unwrap();
-        let reader = follow(&world, &metalog, &truth);
-        world.block_on(write(metalog.clone(), truth.clone(), 0, 60));
-        let before = world.block_on(caught_up(&world, &metalog, &reader));
-        world.block_on(world.runtime().sleep(Duration::from_secs(1)));
-        world.block_on(metalog.shutdown()).unwrap();
-        world.kill();
+        let metalog = block_on(start_with(&disk, config.clone())).unwrap();
+        let reader = follow(&disk, &metalog, &truth);
+        block_on(write(metalog.clone(), truth.clone(), 0, 60));
+        let before = block_on(caught_up(&disk, &metalog, &reader));
+        block_on(disk.runtime().sleep(Duration::from_secs(1)));
+        block_on(metalog.shutdown()).unwrap();
+        disk.kill();
         for path in snapshots_on(&disk) {
             disk.tamper(&path, |bytes| *bytes.last_mut().unwrap() ^= 1);
         }
-        let world = World::new(4);
-        match world.block_on(start_with(&world, &disk, config)) {
+        match block_on(start_with(&disk, config)) {
             Ok(metalog) => {
                 assert!(is_covered);
-                let reader = follow(&world, &metalog, &truth);
-                assert_eq!(world.block_on(caught_up(&world, &metalog, &reader)), before);
+                let reader = follow(&disk, &metalog, &truth);
+                assert_eq!(block_on(caught_up(&disk, &metalog, &reader)), before);
                 assert_eq!(truth.compared(), 0, "the whole log was read");
             }
             Err(error) => {

@@ -1,9 +1,7 @@
 //! Tests that opening a log reads little more than unsynced data, and that the transaction state survives
 //! every restart.
 
-use crate::support::disk::CrashDisk;
-use crate::support::run::{World, block_on};
-use crate::support::{DIR, SMALL, batch};
+use crate::support::{DIR, SMALL, batch, runtime};
 use milena_batch::{Batch, BatchBuilder, Compression, EndMarker};
 use milena_log::index::{BatchShape, IndexBuilder, encode_offsets, encode_times};
 use milena_log::names::{SegmentFile, segment_file};
@@ -12,6 +10,7 @@ use milena_log::{Log, LogConfig, LogError, RecoveryPoints, RecoveryReport};
 use milena_types::{
     HighWatermark, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp, Uuid,
 };
+use milena_world::{CrashDisk, block_on};
 use proptest::prelude::*;
 
 /// The bytes of a rolled segment's files that opening may read: the ends of its indexes, and the headers of
@@ -23,7 +22,7 @@ const CONSTANT: u64 = 16 << 10;
 fn open(disk: &CrashDisk, is_clean: bool) -> Result<(Log, RecoveryReport), LogError> {
     let mounted = disk.mount();
     block_on(async {
-        let points = RecoveryPoints::load(&World::default().runtime(), &mounted).await?;
+        let points = RecoveryPoints::load(&runtime(), &mounted).await?;
         if is_clean {
             points.trust_clean_shutdown();
         }
@@ -277,12 +276,7 @@ impl Test {
     }
 
     fn commit(&mut self) {
-        let mounted = self.disk.mount();
-        let world = World::default();
-        let committer = milena_log::Committer::start(&world.runtime(), milena_runtime::Lane::Data, mounted);
-        if let Some(unsynced) = self.log.as_mut().unwrap().take_unsynced() {
-            world.block_on(committer.commit(unsynced)).unwrap();
-        }
+        crate::support::commit(self.log.as_mut().unwrap(), &self.disk.mount());
         block_on(self.points.flush()).unwrap();
         self.synced = self.entries.len();
     }

@@ -4,12 +4,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::support::disk::CrashDisk;
-use crate::support::run::{block_on, off_lane};
-use crate::support::{DIR, batch};
+use crate::support::{DIR, batch, off_lane};
 use milena_batch::{Batch, BatchHeader};
 use milena_log::{FileSlice, Log, LogView, ReadError};
 use milena_types::{LeaderEpoch, Offset, Timestamp};
+use milena_world::{CrashDisk, block_on};
 use proptest::prelude::*;
 
 const FIRST: &str = "orders-0/00000000000000000000.log";

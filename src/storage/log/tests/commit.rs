@@ -5,17 +5,15 @@
 
 use std::sync::{Arc, Mutex};
 
-use crate::support::disk::CrashDisk;
-use crate::support::run::{World, block_on};
-use crate::support::{SMALL, batch};
+use crate::support::{SMALL, batch, begin_sync, paused_committer, settle};
 use milena_log::{Committer, Log, RecoveryPoints, SyncFailed};
-use milena_runtime::{Disk, Lane};
+use milena_runtime::Disk;
 use milena_types::{LeaderEpoch, LogEndOffset, Offset, Timestamp, Uuid};
+use milena_world::{CrashDisk, block_on};
 
 type Heard = Arc<Mutex<Vec<(u32, Result<LogEndOffset, SyncFailed>)>>>;
 
 struct Test {
-    world: World,
     disk: CrashDisk,
     committer: Committer,
     points: RecoveryPoints,
@@ -26,13 +24,13 @@ struct Test {
 
 impl Test {
     fn new() -> Test {
-        let (world, disk) = (World::default(), CrashDisk::new(1));
+        let disk = CrashDisk::new(1);
         let mounted: Arc<dyn Disk> = disk.mount();
         let points = crate::support::points(&mounted).unwrap();
         let create = |dir| block_on(Log::create_with(&mounted, &points, dir, Uuid::ONE, SMALL)).unwrap();
         let logs = vec![create("a-0"), create("b-0")];
-        let committer = Committer::start(&world.runtime(), Lane::Data, mounted.clone());
-        Test { world, disk, committer, points, logs, heard: Heard::default(), next: 0 }
+        let committer = paused_committer(&disk);
+        Test { disk, committer, points, logs, heard: Heard::default(), next: 0 }
     }
 
     fn append(&mut self, log: usize, size: usize) {
@@ -42,10 +40,6 @@ impl Test {
         let work = log.take_unsynced().unwrap();
         self.committer.submit(work, Box::new(move |result| heard.lock().unwrap().push((number, result))));
         self.next += 1;
-    }
-
-    fn settle(&self) {
-        (0..100).for_each(|_| self.world.poll_tasks());
     }
 
     fn heard(&self) -> Vec<(u32, Result<i64, ()>)> {
@@ -64,7 +58,7 @@ fn pending_submissions_share_one_sync_and_complete_in_order() {
     for log in [0, 1, 0, 0, 1] {
         test.append(log, 50);
     }
-    test.settle();
+    settle(&test.disk);
     assert_eq!(test.disk.sync_calls()[before..], [2], "two files, once each, for five submissions");
     assert_eq!(test.heard(), [(0, Ok(1)), (1, Ok(1)), (2, Ok(2)), (3, Ok(3)), (4, Ok(2))]);
     assert_eq!(test.points.get("a-0"), Offset(3));
@@ -78,11 +72,11 @@ fn the_next_group_accumulates_during_a_sync() {
     let mut test = Test::new();
     let before = test.disk.sync_calls().len();
     test.append(0, 50);
-    test.world.poll_tasks();
+    begin_sync(&test.disk);
     test.append(0, 50);
     test.append(1, 50);
     assert!(test.heard().is_empty());
-    test.settle();
+    settle(&test.disk);
     assert_eq!(test.disk.sync_calls()[before..], [1, 2]);
     assert_eq!(test.heard().len(), 3);
 }
@@ -94,7 +88,7 @@ fn the_directory_of_a_new_segment_is_synced_before_its_records_count_as_durable(
     let before = test.disk.synced_dirs().len();
     for _ in 0..4 {
         test.append(0, 900);
-        test.settle();
+        settle(&test.disk);
     }
     assert!(test.logs[0].segment_bases().len() > 1);
     let synced = &test.disk.synced_dirs()[before..];
@@ -108,20 +102,21 @@ fn the_directory_of_a_new_segment_is_synced_before_its_records_count_as_durable(
 fn after_a_failed_sync_every_commit_fails_without_a_retry() {
     let mut test = Test::new();
     test.append(0, 50);
-    test.settle();
+    settle(&test.disk);
     test.append(0, 50);
     test.append(1, 50);
     test.disk.fail_in(0);
-    test.settle();
+    settle(&test.disk);
     let calls = test.disk.sync_calls().len();
     test.append(1, 50);
-    test.settle();
+    settle(&test.disk);
     assert_eq!(test.heard(), [(0, Ok(1)), (1, Err(())), (2, Err(())), (3, Err(()))]);
     assert_eq!(test.disk.sync_calls().len(), calls, "a failed sync is not retried");
     assert_eq!(test.points.get("a-0"), Offset(1));
     block_on(test.logs[0].append(vec![batch(9, 1, 50, 1000)], LeaderEpoch(0), Timestamp(0))).unwrap();
     let work = test.logs[0].take_unsynced().unwrap();
-    let error = test.world.block_on(test.committer.commit(work));
+    test.disk.node.resume();
+    let error = block_on(test.committer.commit(work));
     assert!(error.unwrap_err().to_string().contains("fenced"));
 }
 
@@ -130,11 +125,11 @@ fn the_task_finishes_its_work_and_ends_with_the_last_handle() {
     let mut test = Test::new();
     test.append(0, 50);
     let other = test.committer.clone();
-    let Test { world, committer, heard, .. } = test;
+    let Test { disk, committer, heard, .. } = test;
     drop(committer);
-    (0..50).for_each(|_| world.poll_tasks());
-    assert_eq!((heard.lock().unwrap().len(), world.tasks()), (1, 1));
+    settle(&disk);
+    assert_eq!((heard.lock().unwrap().len(), disk.tasks()), (1, 1));
     drop(other);
-    world.poll_tasks();
-    assert_eq!(world.tasks(), 0);
+    settle(&disk);
+    assert_eq!(disk.tasks(), 0);
 }

@@ -7,15 +7,14 @@ mod old_snapshots;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::support::disk::CrashDisk;
-use crate::support::run::{World, block_on};
-use crate::support::{DIR, SMALL};
+use crate::support::{DIR, SMALL, commit, runtime};
 use milena_batch::{Batch, BatchBuilder, Compression, EndMarker, Limits, Record};
 use milena_log::clean::{CleanError, CleanRules, KeyMemory, KeySecret, TaskContext, Throttle};
 use milena_log::txn_index::AbortedTxn;
 use milena_log::{Log, LogConfig, RecoveryPoints};
 use milena_runtime::Disk;
 use milena_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp, Uuid};
+use milena_world::{CrashDisk, block_on};
 use proptest::prelude::*;
 
 const CONFIG: LogConfig = LogConfig { compacted: true, segment_bytes: 700, ..SMALL };
@@ -320,7 +319,7 @@ fn clean(
     memory: usize,
     now: i64,
 ) -> Result<(Offset, Offset), CleanError> {
-    let runtime = World::default().runtime();
+    let runtime = runtime();
     let throttle = Throttle::new(&runtime, f64::MAX);
     let context = TaskContext { runtime: &runtime, throttle: &throttle, is_stopped: &|| false };
     let memory = KeyMemory { bytes: memory, load_factor: 0.9, secret: KeySecret([1, 2]) };
@@ -496,12 +495,7 @@ proptest! {
 /// Makes everything durable, as below a high watermark, and raises the recovery point, so that the segments
 /// are adopted when the log is opened again.
 fn sync(test: &mut Test) {
-    let world = World::default();
-    let lane = milena_runtime::Lane::Data;
-    let committer = milena_log::Committer::start(&world.runtime(), lane, test.mounted.clone());
-    if let Some(unsynced) = test.log.take_unsynced() {
-        world.block_on(committer.commit(unsynced)).unwrap();
-    }
+    commit(&mut test.log, &test.mounted);
     block_on(test.points.flush()).unwrap();
 }
 
@@ -533,7 +527,7 @@ fn a_header_that_is_corrupted_during_a_cleaning_is_not_copied() {
         for n in 0..60 {
             test.append(&[(n % 7, true)], None, 0);
         }
-        let runtime = World::default().runtime();
+        let runtime = runtime();
         let throttle = Throttle::new(&runtime, f64::MAX);
         let context = TaskContext { runtime: &runtime, throttle: &throttle, is_stopped: &|| false };
         let memory = KeyMemory { bytes: ROOMY, load_factor: 0.9, secret: KeySecret([1, 2]) };
@@ -565,7 +559,7 @@ fn truncate_during_cleaning(cut: Offset) {
         test.append(&[(1, true)], None, 0);
     }
     sync(&mut test);
-    let runtime = World::default().runtime();
+    let runtime = runtime();
     let throttle = Throttle::new(&runtime, f64::MAX);
     let context = TaskContext { runtime: &runtime, throttle: &throttle, is_stopped: &|| false };
     let memory = KeyMemory { bytes: ROOMY, load_factor: 0.9, secret: KeySecret([1, 2]) };

@@ -1,12 +1,10 @@
 //! Tests that the producers of deleted records stay known. After a producer's records are deleted, only
 //! snapshots have its next sequence, and a leader without that state accepts any sequence (KIP-98).
 
-use crate::support::disk::CrashDisk;
-use crate::support::run::{World, block_on};
-use crate::support::{DIR, SMALL, batch, produced};
-use milena_log::{Committer, Log, LogConfig, RecoveryPoints, Retention};
-use milena_runtime::Lane;
+use crate::support::{DIR, SMALL, batch, commit, produced};
+use milena_log::{Log, LogConfig, RecoveryPoints, Retention};
 use milena_types::{LeaderEpoch, Offset, ProducerId, Timestamp, Uuid};
+use milena_world::{CrashDisk, block_on};
 
 const PRODUCER: ProducerId = ProducerId(7);
 /// Retention that deletes everything, the active segment included.
@@ -27,9 +25,7 @@ fn log_of(disk: &CrashDisk, others: u32) -> (RecoveryPoints, Log) {
     for n in 0..others {
         append(batch(n, 4, 114, 1000));
     }
-    let world = World::default();
-    let committer = Committer::start(&world.runtime(), Lane::Data, mounted);
-    world.block_on(committer.commit(log.take_unsynced().unwrap())).unwrap();
+    commit(&mut log, &mounted);
     (points, log)
 }
 

@@ -1,13 +1,12 @@
 //! Tests of the log start offset and of retention: deleted records stay deleted after any crash, other
 //! records stay, and existing readers can continue.
 
-use crate::support::disk::CrashDisk;
-use crate::support::run::{block_on, off_lane};
-use crate::support::{DIR, SMALL, batch};
+use crate::support::{DIR, SMALL, batch, off_lane};
 use milena_batch::{Batch, BatchBuilder, Compression};
 use milena_log::{Log, LogConfig, LogError, LogView, ReadError, RecoveryPoints, Retention};
 use milena_runtime::Disk;
 use milena_types::{ErrorCode, LeaderEpoch, LogEndOffset, LogStartOffset, Offset, Timestamp, Uuid};
+use milena_world::{CrashDisk, block_on};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

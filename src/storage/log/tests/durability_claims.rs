@@ -2,22 +2,21 @@
 //! changes nothing, and a full disk does not count as a failed one.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use crate::support::disk::CrashDisk;
-use crate::support::run::{World, block_on};
-use crate::support::{DIR, SMALL, batch, points, produced};
+use crate::support::{DIR, SMALL, batch, begin_sync, paused_committer, points, produced, settle};
 use bytes::Bytes;
 use milena_batch::{Attributes, Batch, TimestampType};
 use milena_log::{AppendError, Committer, Log, LogError, ReadError, RecoveryPoints, RecoveryReport};
-use milena_runtime::{Disk, Lane};
+use milena_runtime::Disk;
 use milena_types::{ErrorCode, LeaderEpoch, Offset, ProducerId, Timestamp, Uuid};
+use milena_world::{CrashDisk, DiskProfile, block_on};
 
 const FIRST: &str = "orders-0/00000000000000000000.log";
 const POINTS: &str = "recovery-point-offset-checkpoint";
 
 /// A process with a log.
 struct Process {
-    world: World,
     disk: Arc<dyn Disk>,
     points: RecoveryPoints,
     committer: Committer,
@@ -26,11 +25,11 @@ struct Process {
 
 impl Process {
     fn new(disk: &CrashDisk) -> Process {
-        let (world, disk) = (World::default(), disk.mount());
+        let committer = paused_committer(disk);
+        let disk = disk.mount();
         let points = points(&disk).unwrap();
-        let committer = Committer::start(&world.runtime(), Lane::Data, disk.clone());
         let log = block_on(Log::create_with(&disk, &points, DIR, Uuid::ONE, SMALL)).unwrap();
-        Process { world, disk, points, committer, log }
+        Process { disk, points, committer, log }
     }
 
     fn append(&mut self, batch: Batch) -> Result<Offset, AppendError> {
@@ -40,10 +39,6 @@ impl Process {
 
     fn submit(&mut self) {
         self.committer.submit(self.log.take_unsynced().unwrap(), Box::new(|_| {}));
-    }
-
-    fn settle(&self) {
-        (0..100).for_each(|_| self.world.poll_tasks());
     }
 }
 
@@ -173,7 +168,7 @@ fn a_log_with_a_pending_sync_cannot_be_closed_or_truncated() {
     assert_eq!(process.points.get(DIR), Offset::ZERO);
     block_on(process.points.flush()).unwrap();
     // the commit of a dropped log does not raise its recovery point either
-    process.world.poll_tasks();
+    begin_sync(&disk);
     disk.power_loss_losing_all();
     let (log, ..) = create_or_open(&disk).unwrap();
     assert_eq!(log.log_end_offset().offset(), Offset::ZERO);
@@ -189,7 +184,7 @@ fn a_failed_commit_fences_all_logs_of_the_directory() {
     block_on(other.append(vec![batch(2, 1, 50, 1000)], LeaderEpoch(0), Timestamp(0))).unwrap();
     process.submit();
     disk.fail_in(0);
-    process.settle();
+    settle(&disk);
     assert_eq!(disk.heal(), 1);
     assert!(process.points.fenced().is_some());
     // the logs do not know about the failure, and a second sync of the same file would succeed
@@ -214,7 +209,7 @@ fn a_dropped_ticket_counts_as_lost() {
     // a later commit of the same log does not change that
     process.append(batch(2, 1, 50, 1000)).unwrap();
     process.submit();
-    process.settle();
+    settle(&disk);
     assert_eq!(process.points.get(DIR), Offset::ZERO);
     assert!(matches!(block_on(process.log.close()), Err(LogError::Fenced { .. })));
 }
@@ -230,10 +225,10 @@ fn a_ticket_covers_everything_since_the_previous_one() {
         process.append(batch(n, 1, 900, 1000)).unwrap();
     }
     assert!(process.log.has_unsynced() && process.log.has_unsynced_roll());
-    process.settle();
+    settle(&disk);
     assert_eq!((process.log.pending_syncs(), process.points.get(DIR)), (0, Offset(1)));
     process.submit();
-    process.settle();
+    settle(&disk);
     assert_eq!((process.log.has_unsynced(), process.points.get(DIR)), (false, Offset(6)));
     disk.power_loss_losing_all();
     assert_eq!(create_or_open(&disk).unwrap().0.log_end_offset().offset(), Offset(6));
@@ -245,16 +240,16 @@ fn a_commit_does_not_wait_for_a_write_of_the_recovery_points() {
     let mut process = Process::new(&disk);
     process.append(batch(1, 1, 50, 1000)).unwrap();
     process.submit();
-    process.settle();
+    settle(&disk);
     let points = process.points.clone();
     let mut flushing = Box::pin(points.flush());
     let mut cx = std::task::Context::from_waker(std::task::Waker::noop());
-    for _ in 0..3 {
-        assert!(flushing.as_mut().poll(&mut cx).is_pending());
-    }
+    disk.control.stall();
+    assert!(flushing.as_mut().poll(&mut cx).is_pending());
+    disk.control.unstall();
     process.append(batch(2, 1, 50, 1000)).unwrap();
     process.submit();
-    process.settle();
+    settle(&disk);
     assert_eq!(process.points.get(DIR), Offset(2), "raised while an older copy is being written");
     let lowered = block_on(async {
         let mut lowering = Box::pin(process.points.lower(DIR, Offset::ZERO));
@@ -375,7 +370,7 @@ fn an_append_on_a_full_disk_is_undone_and_the_log_stays_usable() {
         let mut process = Process::new(&disk);
         process.append(batch(1, 3, 150, 1000)).unwrap();
         process.submit();
-        process.settle();
+        settle(&disk);
         let before = disk.contents(FIRST).unwrap();
         disk.full_in(0);
         let refused = process.append(produced(2, 30, 1000, 7, 0, 0)).unwrap_err();
@@ -402,7 +397,7 @@ fn an_append_on_a_full_disk_is_undone_and_the_log_stays_usable() {
         disk.heal();
         assert_eq!(process.append(batch(3, 1, 50, 1000)), Ok(Offset(3)));
         process.submit();
-        process.settle();
+        settle(&disk);
         process.append(batch(4, 1, 50, 1000)).unwrap();
         disk.power_loss();
         let (log, report, _) = create_or_open(&disk).unwrap();
@@ -420,7 +415,7 @@ fn a_roll_on_a_full_disk_leaves_the_log_unchanged() {
             process.append(batch(n, 1, 500, 1000)).unwrap();
         }
         process.submit();
-        process.settle();
+        settle(&disk);
         disk.full_in(count);
         assert!(
             matches!(process.append(batch(9, 1, 900, 1000)), Err(AppendError::NoSpace { .. })),
@@ -432,7 +427,7 @@ fn a_roll_on_a_full_disk_leaves_the_log_unchanged() {
         assert_eq!(process.append(batch(9, 1, 900, 1000)), Ok(Offset(3)));
         assert_eq!(process.log.segment_bases(), [Offset(0), Offset(3)]);
         process.submit();
-        process.settle();
+        settle(&disk);
         disk.power_loss_losing_all();
         assert_eq!(create_or_open(&disk).unwrap().0.log_end_offset().offset(), Offset(4), "{count}");
     }
@@ -484,11 +479,17 @@ fn a_sync_may_fail_while_another_log_is_opened() {
         let mut open =
             Box::pin(Log::open_with(&process.disk, &process.points, "letters-0", SMALL, Timestamp(0)));
         let mut context = std::task::Context::from_waker(std::task::Waker::noop());
-        let is_open = (0..steps).any(|_| open.as_mut().poll(&mut context).is_ready());
+        // operations take time from now on, so that each step is one of them
+        disk.control.set_profile(DiskProfile::default());
+        let is_open = (0..steps).any(|_| {
+            block_on(disk.world.sleep(Duration::from_secs(1)));
+            open.as_mut().poll(&mut context).is_ready()
+        });
         // only the committer runs in the meantime
         disk.fail_in(0);
         let unsynced = process.log.take_unsynced().unwrap();
-        let synced = process.world.block_on(process.committer.commit(unsynced));
+        disk.node.resume();
+        let synced = block_on(process.committer.commit(unsynced));
         disk.heal();
         assert!(synced.is_err() && process.points.fenced().is_some());
         if is_open {

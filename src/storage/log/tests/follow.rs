@@ -1,14 +1,11 @@
 //! Tests of a follower's log: where it starts, records that the leader's compaction removed, and offsets that
 //! are too far apart for one segment. After any interruption, only complete records are visible.
 
-use crate::support::disk::CrashDisk;
-use crate::support::run::block_on;
-use crate::support::{DIR, SMALL, batch, produced, raw};
+use crate::support::{DIR, SMALL, batch, commit, produced, raw};
 use milena_batch::Batch;
 use milena_log::{AppendError, Appended, Log, LogConfig, LogError, ReadError, RecoveryPoints};
-use milena_runtime::Disk;
 use milena_types::{LeaderEpoch, Offset, Timestamp, Uuid};
-use std::sync::Arc;
+use milena_world::{CrashDisk, block_on};
 
 /// A durable log with `batches` batches of 4 records.
 struct Follower {
@@ -66,15 +63,6 @@ fn bases(log: &Log, from: i64) -> Result<Vec<i64>, ReadError> {
     Ok(found)
 }
 
-fn sync(log: &mut Log, disk: &Arc<dyn Disk>) {
-    let Some(unsynced) = log.take_unsynced() else { return };
-    let world = crate::support::run::World::default();
-    let committer = milena_log::Committer::start(&world.runtime(), milena_runtime::Lane::Data, disk.clone());
-    let (sender, receiver) = milena_runtime::sync::oneshot::channel();
-    committer.submit(unsynced, Box::new(move |synced| drop(sender.send(synced))));
-    world.block_on(receiver).unwrap().unwrap();
-}
-
 /// The node led in epoch 1 and lost all records of that epoch in a power loss. Replaying the metadata assigns
 /// the epoch again.
 #[test]
@@ -98,7 +86,7 @@ fn a_restarted_log_continues_at_the_leaders_log_start() {
     assert_eq!(follower.log.latest_epoch(), None, "nothing is known about the removed records");
     assert_eq!(follower.log.segment_bases(), [Offset(50)]);
     follow(&mut follower.log, &[raw(1, 4, 50, 2)]).unwrap();
-    sync(&mut follower.log, &follower.disk.mount());
+    commit(&mut follower.log, &follower.disk.mount());
     follower.disk.power_loss_losing_all();
     let log = reopen(&follower.disk);
     assert_eq!((bounds(&log), bases(&log, 50).unwrap()), ((50, 54), vec![50]));
@@ -146,7 +134,7 @@ fn a_restarted_log_has_no_producers() {
     let mut follower = follower(1, 0);
     let sent = produced(1, 3, 1000, 7, 0, 0);
     block_on(follower.log.append(vec![sent], LeaderEpoch(0), Timestamp(0))).unwrap();
-    sync(&mut follower.log, &follower.disk.mount());
+    commit(&mut follower.log, &follower.disk.mount());
     block_on(follower.log.restart_at(Offset(50))).unwrap();
     assert!(follower.log.producers().entries().next().is_none());
     follower.disk.kill();
@@ -172,7 +160,7 @@ fn an_empty_log_accepts_the_batch_that_contains_its_start() {
         assert_eq!(bases(&follower.log, 14).unwrap(), [12, 16]);
         assert!(matches!(bases(&follower.log, 13), Err(ReadError::OffsetOutOfRange { .. })));
         assert_eq!(follower.log.epochs().entries()[0].start, Offset(14));
-        sync(&mut follower.log, &follower.disk.mount());
+        commit(&mut follower.log, &follower.disk.mount());
         follower.disk.power_loss_losing_all();
         let log = reopen(&follower.disk);
         assert_eq!((bounds(&log), bases(&log, 14).unwrap()), ((14, 20), vec![12, 16]));
@@ -198,7 +186,7 @@ fn a_log_with_only_deleted_records_accepts_the_batch_that_contains_its_start() {
                 took.unwrap();
                 assert_eq!(bounds(&follower.log), (28, 32));
                 assert_eq!(follower.log.segment_bases(), [Offset(26)]);
-                sync(&mut follower.log, &follower.disk.mount());
+                commit(&mut follower.log, &follower.disk.mount());
                 follower.disk.power_loss_losing_all();
                 let log = reopen(&follower.disk);
                 assert_eq!((bounds(&log), bases(&log, 28).unwrap()), ((28, 32), vec![26]));
@@ -221,7 +209,7 @@ fn a_crash_while_a_log_starts_inside_a_batch_leaves_it_empty_or_complete() {
             let done = follow(&mut follower.log, &[raw(1, 4, 12, 2)]);
             let failures = follower.disk.heal();
             if done.is_ok() && seed.is_multiple_of(2) {
-                sync(&mut follower.log, &follower.disk.mount());
+                commit(&mut follower.log, &follower.disk.mount());
             }
             let is_synced = done.is_ok() && seed.is_multiple_of(2);
             follower.disk.power_loss();
@@ -272,11 +260,11 @@ fn a_follower_accepts_the_holes_of_its_leaders_log_under_any_policy() {
     assert!(!follower.log.config().compacted);
     follow(&mut follower.log, &[raw(1, 1, 10, 2), raw(2, 1, 30, 2)]).unwrap();
     assert_eq!(bases(&follower.log, 0).unwrap(), [0, 4, 10, 30]);
-    sync(&mut follower.log, &follower.disk.mount());
+    commit(&mut follower.log, &follower.disk.mount());
     let end = block_on(follower.log.truncate_to(Offset(25))).unwrap();
     assert_eq!(end.offset(), Offset(11), "a truncation skips missing offsets");
     follow(&mut follower.log, &[raw(2, 1, 40, 3)]).unwrap();
-    sync(&mut follower.log, &follower.disk.mount());
+    commit(&mut follower.log, &follower.disk.mount());
     follower.disk.power_loss_losing_all();
     let log = reopen(&follower.disk);
     assert_eq!((bounds(&log), bases(&log, 0).unwrap()), ((0, 41), vec![0, 4, 10, 40]));
@@ -303,7 +291,7 @@ fn offsets_too_far_for_the_segment_start_a_new_one() {
             (bounds(&follower.log), bases(&follower.log, start).unwrap()),
             ((start, end), expected.clone())
         );
-        sync(&mut follower.log, &follower.disk.mount());
+        commit(&mut follower.log, &follower.disk.mount());
         follower.disk.power_loss_losing_all();
         let mut log = reopen(&follower.disk);
         assert_eq!((bounds(&log), bases(&log, start).unwrap()), ((start, end), expected));

@@ -1,12 +1,11 @@
 //! Tests of logs with holes that a cleaner left: they can be opened, read, truncated and appended to. Records
 //! that a crash may have lost are still distinguished from compacted ones.
 
-use crate::support::disk::CrashDisk;
-use crate::support::run::block_on;
 use crate::support::{DIR, SMALL, batch, raw};
 use milena_log::names::join;
 use milena_log::{FileSlice, Log, LogConfig, LogError, RecoveryReport};
 use milena_types::{LeaderEpoch, Offset, Timestamp, Uuid};
+use milena_world::{CrashDisk, block_on};
 
 const COMPACTED: LogConfig = LogConfig { compacted: true, ..SMALL };
 

@@ -1,12 +1,11 @@
 //! Tests of appending and reading without crashes: what a leader rejects, what a follower accepts, and
 //! timestamp lookups.
 
-use crate::support::disk::CrashDisk;
-use crate::support::run::{block_on, off_lane};
-use crate::support::{DIR, batch, produced, raw};
+use crate::support::{DIR, batch, off_lane, produced, raw};
 use milena_batch::Batch;
 use milena_log::{AppendError, Log, LogView, ReadError};
 use milena_types::{ErrorCode, LeaderEpoch, Offset, Timestamp};
+use milena_world::{CrashDisk, block_on};
 
 fn new_log() -> (CrashDisk, Log) {
     let disk = CrashDisk::new(1);

@@ -4,8 +4,6 @@
 
 use std::sync::Arc;
 
-use crate::support::disk::CrashDisk;
-use crate::support::run::{World, block_on};
 use crate::support::{DIR, SMALL, batch, produced};
 use milena_batch::{Batch, BatchHeader};
 use milena_log::epochs::LeaderEpochs;
@@ -15,6 +13,7 @@ use milena_log::producers::{ProducerBatch, Producers};
 use milena_log::{AppendError, Committer, Log, LogError, RecoveryPoints, Unsynced};
 use milena_runtime::{Disk, Lane, io};
 use milena_types::{LeaderEpoch, Offset, Timestamp, Uuid};
+use milena_world::{CrashDisk, block_on};
 use proptest::prelude::*;
 
 #[derive(Clone, Debug)]
@@ -65,7 +64,6 @@ struct Test {
     disk: CrashDisk,
     mounted: Arc<dyn Disk>,
     points: RecoveryPoints,
-    world: World,
     committer: Committer,
     log: Option<Log>,
     taken: Vec<Unsynced>,
@@ -88,14 +86,13 @@ impl Test {
         let disk = CrashDisk::new(seed);
         let mounted = disk.mount();
         let points = crate::support::points(&mounted).unwrap();
-        let (world, committer) = committer(&mounted);
+        let committer = Committer::start(&disk.runtime(), Lane::Data, mounted.clone());
         let log = block_on(Log::create_with(&mounted, &points, DIR, Uuid::ONE, SMALL)).unwrap();
-        disk.short_reads(true);
+        disk.short_reads();
         Test {
             disk,
             mounted,
             points,
-            world,
             committer,
             log: Some(log),
             taken: Vec::new(),
@@ -175,7 +172,7 @@ impl Test {
         }
         for unsynced in self.taken.drain(..) {
             let end = unsynced.end;
-            match self.world.block_on(self.committer.commit(unsynced)) {
+            match block_on(self.committer.commit(unsynced)) {
                 Ok(durable) => assert_eq!(durable, end),
                 Err(_) => return false,
             }
@@ -257,9 +254,9 @@ impl Test {
         self.taken.clear();
         for attempt in 0.. {
             self.mounted = self.disk.mount();
-            (self.world, self.committer) = committer(&self.mounted);
+            self.committer = Committer::start(&self.disk.runtime(), Lane::Data, self.mounted.clone());
             let opened = block_on(async {
-                self.points = RecoveryPoints::load(&self.world.runtime(), &self.mounted).await?;
+                self.points = RecoveryPoints::load(&self.disk.runtime(), &self.mounted).await?;
                 if is_clean && attempt == 0 {
                     self.points.trust_clean_shutdown();
                 }
@@ -441,13 +438,6 @@ impl Test {
             self.log.as_mut().unwrap().take_unsynced();
         }
     }
-}
-
-/// The committer of a new process on `disk`, and its tasks.
-fn committer(disk: &Arc<dyn Disk>) -> (World, Committer) {
-    let world = World::default();
-    let committer = Committer::start(&world.runtime(), Lane::Data, disk.clone());
-    (world, committer)
 }
 
 proptest! {

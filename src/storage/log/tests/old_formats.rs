@@ -4,13 +4,12 @@
 //! them.
 #![allow(clippy::disallowed_methods, reason = "reads files that Java has written")]
 
-use crate::support::disk::CrashDisk;
-use crate::support::run::{World, block_on, off_lane};
-use crate::support::{DIR, SMALL, batch, raw};
+use crate::support::{DIR, SMALL, batch, off_lane, raw, runtime};
 use milena_log::clean::{CleanError, CleanRules, KeyMemory, KeySecret, TaskContext, Throttle};
 use milena_log::names::join;
 use milena_log::{Log, LogConfig, RecoveryReport};
 use milena_types::{LeaderEpoch, Offset, Timestamp};
+use milena_world::{CrashDisk, block_on};
 
 const ROOMY: LogConfig = LogConfig { segment_bytes: 1 << 20, ..SMALL };
 /// The timestamp and the offsets of the sample data.
@@ -160,7 +159,7 @@ fn a_log_with_old_messages_is_not_compacted_and_stays_unchanged() {
             block_on(Log::open_with(&mounted, &points, DIR, config, Timestamp(0))).expect("it opens");
         let rules =
             CleanRules { min_dirty_ratio: 0.0, min_lag_ms: 0, max_lag_ms: i64::MAX, delete_retention_ms: 0 };
-        let runtime = World::default().runtime();
+        let runtime = runtime();
         let throttle = Throttle::new(&runtime, f64::MAX);
         let context = TaskContext { runtime: &runtime, throttle: &throttle, is_stopped: &|| false };
         let memory = KeyMemory { bytes: 1 << 16, load_factor: 0.9, secret: KeySecret([1, 2]) };

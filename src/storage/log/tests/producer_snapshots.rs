@@ -1,12 +1,11 @@
 //! Tests that a producer snapshot keeps its `.batches` file after any power loss. Without that file, only the
 //! last batch of each producer is known, and the retry of an earlier batch is rejected or appended twice.
 
-use crate::support::disk::CrashDisk;
-use crate::support::run::block_on;
 use crate::support::{DIR, SMALL, produced};
 use milena_log::names::{SegmentFile, join, segment_file};
 use milena_log::{Log, RecoveryPoints};
 use milena_types::{LeaderEpoch, Offset, Timestamp, Uuid};
+use milena_world::{CrashDisk, block_on};
 
 const PRODUCER: i64 = 7;
 

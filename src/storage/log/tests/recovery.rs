@@ -1,13 +1,12 @@
 //! Tests of recovery, one situation per test: damage that a crash explains is truncated, other damage is
 //! rejected, and other files in the directory are not touched.
 
-use crate::support::disk::CrashDisk;
-use crate::support::run::block_on;
 use crate::support::{DIR, SMALL, batch};
 use milena_log::names::join;
 use milena_log::txn_index::AbortedTxn;
 use milena_log::{Log, LogError, ReadError, RecoveryReport};
 use milena_types::{LeaderEpoch, LogEndOffset, Offset, ProducerId, Timestamp, Uuid};
+use milena_world::{CrashDisk, block_on};
 
 const FIRST: &str = "orders-0/00000000000000000000.log";
 

@@ -1,9 +1,8 @@
 //! Tests of the reserved disk space: it exists from the start, is released once, and is created again when
 //! there is space.
 
-use crate::support::disk::CrashDisk;
-use crate::support::run::block_on;
 use milena_log::{RESERVE, RESERVE_BYTES};
+use milena_world::{CrashDisk, block_on};
 
 #[test]
 fn the_reserve_has_real_data_is_released_once_and_created_again() {

@@ -1,13 +1,12 @@
 //! Tests of scrubbing: it finds corrupted data in closed segments that are not read otherwise, and marks
 //! exactly the corrupted batch. All other batches are served.
 
-use crate::support::disk::CrashDisk;
-use crate::support::run::{World, block_on, off_lane};
-use crate::support::{DIR, batch};
+use crate::support::{DIR, batch, off_lane, runtime};
 use milena_log::clean::{TaskContext, Throttle};
 use milena_log::scrub::Scrubbed;
 use milena_log::{FileSlice, Log, ReadError};
 use milena_types::{LeaderEpoch, Offset, Timestamp};
+use milena_world::{CrashDisk, block_on};
 use proptest::prelude::*;
 
 const FIRST: &str = "orders-0/00000000000000000000.log";
@@ -26,8 +25,7 @@ fn log(disk: &CrashDisk) -> Log {
 }
 
 fn scrub(log: &Log, base: i64) -> Scrubbed {
-    let world = World::default();
-    let runtime = world.runtime();
+    let runtime = runtime();
     let throttle = Throttle::new(&runtime, 0.0);
     let context = TaskContext { runtime: &runtime, throttle: &throttle, is_stopped: &|| false };
     block_on(log.begin_scrub(Offset(base)).unwrap().run(&context)).unwrap().unwrap()
@@ -88,8 +86,7 @@ fn damage_is_reported_once_and_results_for_deleted_segments_are_ignored() {
 fn scrub_results_are_ignored_after_a_truncation() {
     let disk = CrashDisk::new(1);
     let mut log = log(&disk);
-    let world = World::default();
-    let runtime = world.runtime();
+    let runtime = runtime();
     let throttle = Throttle::new(&runtime, 0.0);
     let context = TaskContext { runtime: &runtime, throttle: &throttle, is_stopped: &|| false };
     let begun = log.begin_scrub(Offset(12)).unwrap();
@@ -108,8 +105,7 @@ fn scrub_results_are_ignored_after_a_truncation() {
 fn a_scrub_can_be_stopped() {
     let disk = CrashDisk::new(1);
     let log = log(&disk);
-    let world = World::default();
-    let runtime = world.runtime();
+    let runtime = runtime();
     let throttle = Throttle::new(&runtime, 0.0);
     let context = TaskContext { runtime: &runtime, throttle: &throttle, is_stopped: &|| true };
     assert!(block_on(log.begin_scrub(Offset(0)).unwrap().run(&context)).unwrap().is_none());

@@ -4,14 +4,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::support::disk::CrashDisk;
-use crate::support::run::{World, block_on};
-use crate::support::{DIR, SMALL};
+use crate::support::{DIR, SMALL, runtime};
 use milena_batch::{Batch, BatchBuilder, Compression, Limits};
 use milena_log::clean::{CleanError, CleanRules, KeyMemory, KeySecret, TaskContext, Throttle};
 use milena_log::{Log, LogConfig};
 use milena_runtime::Disk;
 use milena_types::{LeaderEpoch, Offset, Timestamp, Uuid};
+use milena_world::{CrashDisk, block_on};
 
 const CONFIG: LogConfig = LogConfig { compacted: true, ..SMALL };
 /// Settings for filling the log, so that a cleaning merges several segments.
@@ -46,7 +45,7 @@ fn open(mounted: &Arc<dyn Disk>) -> Log {
 }
 
 fn clean(log: &mut Log) -> Result<(), CleanError> {
-    let runtime = World::default().runtime();
+    let runtime = runtime();
     let throttle = Throttle::new(&runtime, f64::MAX);
     let context = TaskContext { runtime: &runtime, throttle: &throttle, is_stopped: &|| false };
     let memory = KeyMemory { bytes: 1 << 20, load_factor: 0.9, secret: KeySecret([1, 2]) };

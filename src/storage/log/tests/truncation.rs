@@ -1,11 +1,10 @@
 //! Tests of truncation by a follower: damage stays in the log and hides nothing else, and a failed read does
 //! not fence the log.
 
-use crate::support::disk::CrashDisk;
-use crate::support::run::{World, block_on};
-use crate::support::{DIR, batch, raw};
+use crate::support::{DIR, batch, commit, raw};
 use milena_log::{Log, LogError};
 use milena_types::{ErrorCode, LeaderEpoch, LogEndOffset, Offset, Timestamp};
+use milena_world::{CrashDisk, block_on};
 use proptest::prelude::*;
 
 const FIRST: &str = "orders-0/00000000000000000000.log";
@@ -22,18 +21,8 @@ fn log(disk: &CrashDisk) -> Log {
         block_on(log.append(vec![batch(n, 4, 114, 1000 + i64::from(n))], LeaderEpoch(3), Timestamp(0)))
             .unwrap();
     }
-    sync(&mut log, disk);
+    commit(&mut log, &disk.mount());
     log
-}
-
-fn sync(log: &mut Log, disk: &CrashDisk) {
-    let Some(unsynced) = log.take_unsynced() else { return };
-    let world = World::default();
-    let lane = milena_runtime::Lane::Data;
-    let committer = milena_log::Committer::start(&world.runtime(), lane, disk.mount());
-    let (sender, receiver) = milena_runtime::sync::oneshot::channel();
-    committer.submit(unsynced, Box::new(move |synced| drop(sender.send(synced))));
-    world.block_on(receiver).unwrap().unwrap();
 }
 
 /// The base offset of the batch that a read from `from` returns, or the error code.
@@ -186,7 +175,7 @@ fn truncated_epochs_are_removed_from_the_checkpoint() {
     block_on(log.append(vec![later.clone()], LeaderEpoch(4), Timestamp(0))).unwrap();
     // the start of the next segment writes the checkpoint
     block_on(log.append(vec![later], LeaderEpoch(4), Timestamp(0))).unwrap();
-    sync(&mut log, &disk);
+    commit(&mut log, &disk.mount());
     let known = || String::from_utf8(disk.contents(EPOCHS).unwrap()).unwrap();
     assert_eq!(known(), "0\n2\n3 0\n4 32\n");
     assert_eq!(cut(&mut log, 32), 32);
@@ -211,7 +200,7 @@ fn a_truncation_on_a_full_disk_fails_without_changes() {
         for n in 0..8 {
             block_on(log.append(vec![batch(n, 4, 114, 1000)], LeaderEpoch(3), Timestamp(0))).unwrap();
         }
-        sync(&mut log, &disk);
+        commit(&mut log, &disk.mount());
         block_on(points.flush()).unwrap();
         disk.full_in(count);
         let cut = async |log: &mut Log| match begins_anew {

@@ -4,12 +4,11 @@
 
 use std::collections::BTreeMap;
 
-use crate::support::disk::CrashDisk;
-use crate::support::run::block_on;
 use crate::support::{DIR, SMALL, batch};
 use milena_log::names::{SegmentFile, join, segment_file};
 use milena_log::{Log, LogConfig, LogError, RecoveryReport, Retention};
 use milena_types::{LeaderEpoch, Offset, Timestamp, Uuid};
+use milena_world::{CrashDisk, block_on};
 
 const STARTS: &str = "log-start-offset-checkpoint";
 const POINTS: &str = "recovery-point-offset-checkpoint";

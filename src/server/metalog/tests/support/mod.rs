@@ -1,14 +1,7 @@
-//! Helpers for the tests of the metadata log: the crashing disk of the `log` crate's tests, tasks in a random
-//! order, and a node that can be formatted, started and killed.
-#![allow(dead_code, reason = "each test file uses only a part of it")]
-#![allow(clippy::disallowed_types, reason = "a test world may hold a bare lock")]
+//! Helpers for the tests of the metadata log: a node that can be formatted, started and killed.
 
-#[path = "../../../../storage/log/tests/support/disk.rs"]
-pub mod disk;
-pub mod run;
 pub mod state;
 
-use disk::CrashDisk;
 use milena_log::{Committer, LogConfig, RecoveryPoints};
 use milena_metalog::{
     Endpoint, MetaEvent, MetaFormat, MetaLog, MetaLogConfig, MetaLogError, MetaSubscription, ReplicaKey,
@@ -19,7 +12,7 @@ use milena_types::{NodeId, Offset, Uuid};
 use milena_wire::Str;
 use milena_wire::messages::config_record::ConfigRecord;
 use milena_wire::metadata_record::MetadataRecord;
-use run::World;
+use milena_world::{CrashDisk, World, block_on};
 
 pub const NODE: NodeId = NodeId(1);
 
@@ -46,7 +39,7 @@ pub fn config() -> MetaLogConfig {
     }
 }
 
-pub async fn format_with(world: &World, disk: &CrashDisk, voters: Vec<Voter>) -> Result<(), MetaLogError> {
+pub async fn format_with(disk: &CrashDisk, voters: Vec<Voter>) -> Result<(), MetaLogError> {
     let metadata_format = MetaFormat {
         node_id: NODE,
         cluster_id: "4L6g3nShT-eMCtK--X86sw".into(),
@@ -54,15 +47,12 @@ pub async fn format_with(world: &World, disk: &CrashDisk, voters: Vec<Voter>) ->
         voters,
         bootstrap_records: Vec::new(),
     };
-    format(&world.runtime(), &disk.mount(), metadata_format).await
+    format(&disk.runtime(), &disk.mount(), metadata_format).await
 }
 
-pub async fn start_with(
-    world: &World,
-    disk: &CrashDisk,
-    config: MetaLogConfig,
-) -> Result<MetaLog, MetaLogError> {
-    let (rt, disk) = (world.runtime(), disk.mount());
+pub async fn start_with(disk: &CrashDisk, config: MetaLogConfig) -> Result<MetaLog, MetaLogError> {
+    let rt = disk.runtime();
+    let disk = disk.mount();
     let points = RecoveryPoints::load(&rt, &disk).await.map_err(|error| MetaLogError::QuorumState {
         path: "recovery points".into(),
         reason: error.to_string(),
@@ -71,15 +61,19 @@ pub async fn start_with(
     MetaLog::start(&rt, &disk, &points, committer, config).await
 }
 
-pub async fn start(world: &World, disk: &CrashDisk) -> MetaLog {
-    start_with(world, disk, config()).await.unwrap()
+pub async fn start(disk: &CrashDisk) -> MetaLog {
+    start_with(disk, config()).await.unwrap()
+}
+
+/// An empty disk. Its operations take time, so that the tasks of a node overtake each other.
+pub fn empty(seed: u64) -> CrashDisk {
+    CrashDisk::of(&World::shuffled(seed), "controller")
 }
 
 /// A disk that is formatted for a single voter.
 pub fn formatted(seed: u64) -> CrashDisk {
-    let disk = CrashDisk::new(seed);
-    let world = World::new(seed);
-    world.block_on(format_with(&world, &disk, vec![voter(1)])).unwrap();
+    let disk = empty(seed);
+    block_on(format_with(&disk, vec![voter(1)])).unwrap();
     disk
 }
 

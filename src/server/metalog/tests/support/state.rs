@@ -10,9 +10,9 @@ use milena_types::Offset;
 use milena_wire::Str;
 use milena_wire::messages::config_record::ConfigRecord;
 use milena_wire::metadata_record::MetadataRecord;
+use milena_world::CrashDisk;
 
 use super::config;
-use super::run::World;
 
 /// How many keys the state has.
 pub const KEYS: u64 = 5;
@@ -132,9 +132,10 @@ pub fn frequent_snapshots() -> MetaLogConfig {
     config
 }
 
-pub fn follow(world: &World, metalog: &MetaLog, truth: &Truth) -> Reader {
+/// Starts a reader in the current process of `disk`.
+pub fn follow(disk: &CrashDisk, metalog: &MetaLog, truth: &Truth) -> Reader {
     let reader = Reader::default();
-    world.runtime().tasks.spawn(
+    disk.runtime().tasks.spawn(
         Lane::Control,
         "reader",
         Box::pin(reader.clone().follow(truth.clone(), metalog.clone())),

@@ -1,20 +1,14 @@
-//! The test environment of the log tests: a disk that can crash, tasks that are polled in a loop, and sample
-//! batches.
-#![allow(dead_code, reason = "each test file uses a part of it")]
-#![allow(clippy::disallowed_types, reason = "a test world may hold a bare lock")]
+//! What the log tests share: small logs, commits, and sample batches.
 
-pub mod disk;
-pub mod run;
+use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use milena_batch::{Batch, BatchBuilder, Compression};
-use std::sync::Arc;
-
-use milena_log::{Log, LogConfig, LogError, RecoveryPoints, RecoveryReport};
-use milena_runtime::Disk;
+use milena_log::{Committer, Log, LogConfig, LogError, RecoveryPoints, RecoveryReport};
+use milena_runtime::{Disk, Lane, OffLane, Runtime};
 use milena_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp, Uuid};
-
-use run::{World, block_on};
+use milena_world::{CrashDisk, block_on};
 
 /// Small limits, so that a few batches reach all of them.
 pub const SMALL: LogConfig = LogConfig {
@@ -29,9 +23,47 @@ pub const SMALL: LogConfig = LogConfig {
 /// The log directory of most tests.
 pub const DIR: &str = "orders-0";
 
+/// The runtime of a process that never crashes.
+pub fn runtime() -> Runtime {
+    CrashDisk::new(0).runtime()
+}
+
+/// Decompresses in the tests.
+pub fn off_lane() -> OffLane {
+    OffLane::new(&runtime())
+}
+
+/// Syncs everything that `log` has written.
+pub fn commit(log: &mut Log, disk: &Arc<dyn Disk>) {
+    let Some(unsynced) = log.take_unsynced() else { return };
+    let committer = Committer::start(&runtime(), Lane::Data, disk.clone());
+    block_on(committer.commit(unsynced)).unwrap();
+}
+
+/// A committer that works only within [`settle`] and [`begin_sync`].
+pub fn paused_committer(disk: &CrashDisk) -> Committer {
+    let committer = Committer::start(&disk.runtime(), Lane::Data, disk.mount());
+    disk.node.pause();
+    committer
+}
+
+/// Lets the paused committer do all its work.
+pub fn settle(disk: &CrashDisk) {
+    disk.node.resume();
+    block_on(disk.world.sleep(Duration::from_secs(1)));
+    disk.node.pause();
+}
+
+/// Lets the paused committer begin a sync, but not end it.
+pub fn begin_sync(disk: &CrashDisk) {
+    disk.control.stall();
+    settle(disk);
+    disk.control.unstall();
+}
+
 /// The recovery points of `disk`, as read by a new process.
 pub fn points(disk: &Arc<dyn Disk>) -> Result<RecoveryPoints, LogError> {
-    block_on(RecoveryPoints::load(&World::default().runtime(), disk))
+    block_on(RecoveryPoints::load(&runtime(), disk))
 }
 
 /// Creates a log with its own recovery points.
