@@ -12,6 +12,7 @@ mod connector;
 mod der;
 mod error;
 mod files;
+mod fuzz;
 mod handshake;
 mod keys;
 mod mapping;
@@ -27,3 +28,5 @@ pub use acceptor::TlsAcceptor;
 pub use connector::TlsConnector;
 pub use error::{HandshakeError, TlsError};
 pub use files::read_file;
+#[doc(hidden)]
+pub use fuzz::open_untrusted;
