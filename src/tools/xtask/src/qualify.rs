@@ -359,6 +359,11 @@ const SECTIONS: &[Section] = &[
         command: &["fuzz/run", "180"],
     },
     Section {
+        name: "fuzz-parsers",
+        shows: "coverage-guided: no SQL, JSON, Avro, CSV, Postgres message, JAAS text, key store or pattern causes a panic; two minutes a target",
+        command: &["fuzz/parsers/run", "120"],
+    },
+    Section {
         name: "java-batches",
         shows: "batches are exchanged with Kafka's own classes: every codec, recompressed, control records, magic 0 and 1",
         command: &["src/protocol/batch/tests/golden/java-both-ways"],

@@ -1,0 +1,42 @@
+//! Fuzz targets for the parsers of our own that read users' text and files. No input may cause a panic, and some
+//! targets check more. They are one program, so that it links once: `MILENA_FUZZ_TARGET` names the target.
+#![no_main]
+
+mod avro;
+mod csv;
+mod json;
+mod key_stores;
+mod patterns;
+mod sql;
+
+use std::env;
+use std::sync::LazyLock;
+
+use libfuzzer_sys::fuzz_target;
+use milena_security::sasl::Jaas;
+
+static TARGET: LazyLock<fn(&[u8])> = LazyLock::new(chosen_target);
+
+fuzz_target!(|input: &[u8]| TARGET(input));
+
+fn chosen_target() -> fn(&[u8]) {
+    match env::var("MILENA_FUZZ_TARGET").unwrap_or_default().as_str() {
+        "avro" => avro::run,
+        "csv" => csv::run,
+        "jaas" => jaas,
+        "json" => json::run,
+        "key_stores" => key_stores::run,
+        "patterns" => patterns::run,
+        "postgres" => milena_connect_postgres::decode_untrusted,
+        "sql" => sql::run,
+        name => panic!("MILENA_FUZZ_TARGET is `{name}`, which is no target"),
+    }
+}
+
+fn jaas(input: &[u8]) {
+    let Ok(text) = str::from_utf8(input) else { return };
+    if let Ok(jaas) = Jaas::parse(text) {
+        jaas.has_placeholder(None);
+        jaas.has_placeholder(Some("internal"));
+    }
+}
