@@ -3,7 +3,7 @@
 use milena_formats::date::{DatePattern, iso};
 use milena_formats::decimal::Decimal;
 use milena_sql_core::ast::Statement;
-use milena_sql_core::{Context, Env, Scope, TimePattern, parse, parse_expression, parse_type, split};
+use milena_sql_core::{Context, Scope, TimePattern, parse, parse_expression, parse_type, split};
 
 /// Reads the input as each of them. A tab separates the pattern of a date from its text.
 pub fn run(input: &[u8]) {
@@ -21,11 +21,10 @@ pub fn run(input: &[u8]) {
         Err(error) => _ = error.to_string(),
     }
 
-    // Casts and functions have parsers too: of numbers, times, zones, JSON paths and URLs.
-    if let Ok(expression) = parse_expression(text, &context)
-        && let Ok(bound) = Scope::default().bind(&expression)
-    {
-        _ = bound.eval(&[], &Env::new(0, 0));
+    // Casts and functions have parsers too: of numbers, times, zones, JSON paths and URLs. Binding runs them on
+    // constants, with a low limit on its work.
+    if let Ok(expression) = parse_expression(text, &context) {
+        _ = Scope::default().bind(&expression);
     }
     _ = parse_type(text, &context);
 
@@ -42,10 +41,11 @@ fn reads_back(statement: &Statement) {
     let printed = statement.to_string();
     match parse(&printed, &Context::default()) {
         Ok(again) => {
-            let again = Vec::from_iter(again.iter().map(|parsed| &parsed.statement));
-            assert_eq!(again, [statement], "{printed}");
+            // The trees differ in their positions.
+            let again = Vec::from_iter(again.iter().map(|parsed| parsed.statement.to_string()));
+            assert_eq!(again, [printed]);
         }
-        // The printed text has more parentheses, and the types of `CREATE TYPE` written out.
+        // The printed text has more parentheses.
         Err(error) => assert!(error.message.contains("nested"), "{printed}: {error}"),
     }
 }
