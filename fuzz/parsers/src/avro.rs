@@ -1,6 +1,6 @@
 //! Avro: the text of a schema, and a record that is read with it.
 
-use milena_formats::json::{Json, Syntax};
+use milena_text::json::{Json, Syntax};
 use milena_schema::{Format, MAX_DEPTH, Schema};
 
 /// The schema ends at the first tab, and the record follows it.

@@ -1,6 +1,6 @@
 //! CSV: both readers take any input, and read a written row back.
 
-use milena_formats::csv::{self, Charset, Cursor, Spaces, Stop, Units, Utf8};
+use milena_text::csv::{self, Charset, Cursor, Spaces, Stop, Units, Utf8};
 
 const SEPARATORS: [char; 4] = [',', ';', '\t', '→'];
 const FIELDS_MAX: usize = 100;

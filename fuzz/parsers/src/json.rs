@@ -1,6 +1,6 @@
 //! JSON in each syntax. Standard JSON must mean the same as it does to `serde_json`.
 
-use milena_formats::json::{Error, Escapes, Json, Reader, Syntax, push_string};
+use milena_text::json::{Error, Escapes, Json, Reader, Syntax, push_string};
 use serde_json::Value;
 
 /// The limit of `serde_json`.

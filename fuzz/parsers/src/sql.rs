@@ -1,7 +1,7 @@
 //! SQL: scripts, expressions and types, and the dates and decimals in them.
 
-use milena_formats::date::{DatePattern, iso};
-use milena_formats::decimal::Decimal;
+use milena_text::date::{DatePattern, iso};
+use milena_text::decimal::Decimal;
 use milena_sql_core::ast::Statement;
 use milena_sql_core::{Context, Scope, TimePattern, parse, parse_expression, parse_type, split};
 

@@ -1,5 +1,9 @@
-//! Text as users bring it: the encodings of their files, and Java's doubles and regular expressions; pure.
+//! Text as users bring it: JSON, CSV, the encodings of files, and Java's numbers, dates and regular expressions; pure.
 
+pub mod csv;
+pub mod date;
+pub mod decimal;
 pub mod encoding;
 pub mod float;
+pub mod json;
 pub mod pattern;

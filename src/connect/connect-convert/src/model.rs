@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use milena_connect_api::{DATE, DECIMAL, Error, Result, Schema, TIME, TIMESTAMP, Type, Value};
-pub use milena_formats::date::DAY_MS;
+pub use milena_text::date::DAY_MS;
 
 /// Returns `Error::Data` with a formatted text.
 macro_rules! refuse {

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::fmt::{self, Write};
 
-pub(crate) use milena_formats::json::Quoted;
-use milena_formats::json::{self, Problem, Syntax};
+pub(crate) use milena_text::json::Quoted;
+use milena_text::json::{self, Problem, Syntax};
 
 use crate::MAX_DEPTH;
 use crate::error::{Error, Result, too_deep};

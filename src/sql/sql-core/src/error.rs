@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use milena_formats::decimal::Overflow;
+use milena_text::decimal::Overflow;
 
 /// A place in a script. Lines and columns count characters from 1; 0 means that the place is unknown.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -33,7 +33,7 @@ pub use bind::{
 pub use error::{EvalError, Position, SqlError, closest};
 pub use eval::{BoundExpr, Env, Stop, cast};
 pub use function::{FunctionInfo, FunctionKind, function, functions};
-pub use milena_formats::date::iso::parse_timestamp as time_literal;
+pub use milena_text::date::iso::parse_timestamp as time_literal;
 pub use milena_text::float::format_double;
 pub use parser::{
     Context, MAX_DEPTH, MAX_SCRIPT_BYTES, MAX_TOKENS, Parsed, is_complete, parse, parse_duration,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::quoting::quote_if_needed;
 
 /// The most digits that a DECIMAL has.
-pub const MAX_PRECISION: u32 = milena_formats::decimal::MAX_PRECISION;
+pub const MAX_PRECISION: u32 = milena_text::decimal::MAX_PRECISION;
 
 /// The most fields and elements that a type has at all its levels together.
 const MAX_TYPE_PARTS: usize = 10_000;

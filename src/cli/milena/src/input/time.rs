@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use milena_formats::date::{DAY_MS, iso};
+use milena_text::date::{DAY_MS, iso};
 use milena_types::Timestamp;
 
 const SECOND_MS: i64 = 1_000;

@@ -4,7 +4,7 @@ use std::fmt;
 
 use bytes::Bytes;
 use milena_connect_api::Result;
-use milena_formats::decimal::{self, Rounding};
+use milena_text::decimal::{self, Rounding};
 
 use crate::model::refuse;
 

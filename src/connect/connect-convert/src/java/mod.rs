@@ -4,6 +4,6 @@ mod decimal;
 mod text;
 
 pub use decimal::Decimal;
-pub use milena_formats::date::DatePattern;
+pub use milena_text::date::DatePattern;
 pub use milena_text::float::Float;
 pub use text::{ISO_DATE, ISO_TIME, ISO_TIMESTAMP, iso_text, plain_text, to_java_string};

@@ -9,7 +9,7 @@ mod write;
 use std::sync::Arc;
 
 use milena_connect_api::{Result, Schema, Value};
-pub use milena_formats::json::Json;
+pub use milena_text::json::Json;
 pub use parse::{parse, parse_last_member};
 pub use read::{Reader, primitive as read_primitive};
 pub use write::{Plan, Style, schemaless as write_schemaless, schemaless_document};

@@ -1,7 +1,7 @@
 //! Parses JSON with Kafka's leniencies, and with this crate's limit and errors.
 
 use milena_connect_api::{Error, Result};
-use milena_formats::json::{Json, Problem, Syntax};
+use milena_text::json::{Json, Problem, Syntax};
 
 use crate::MAX_DEPTH;
 

@@ -4,7 +4,7 @@ use std::fmt::{Debug, LowerExp};
 use std::io::Write;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use milena_formats::json::{Escapes, write_string};
+use milena_text::json::{Escapes, write_string};
 
 use crate::java::Float;
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use milena_connect_api::{Config, Data, Error, Result, Schema, Value};
 use milena_connect_convert::{PlainJson, plain_text};
-use milena_formats::csv;
+use milena_text::csv;
 
 use crate::keys::{self, COLUMNS_MAX, Format};
 

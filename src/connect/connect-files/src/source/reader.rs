@@ -5,7 +5,7 @@ use std::sync::Arc;
 use encoding_rs::Encoding;
 use milena_connect_api::{Data, Error, Result, Schema, Value};
 use milena_connect_convert::PlainJson;
-use milena_formats::csv::Stop;
+use milena_text::csv::Stop;
 use milena_runtime::File;
 use serde_json::{Value as Json, json};
 

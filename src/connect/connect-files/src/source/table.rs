@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use milena_connect_api::{Data, Field, Schema, Type, Value};
-use milena_formats::csv::Stop;
+use milena_text::csv::Stop;
 
 use super::text::Cursor;
 use crate::keys::COLUMNS_MAX;

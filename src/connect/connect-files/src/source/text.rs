@@ -1,7 +1,7 @@
 //! The encoding of a file: how it is found, and how lines and fields are decoded.
 
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
-use milena_formats::csv::{self, Units};
+use milena_text::csv::{self, Units};
 
 /// A position in some bytes of a file.
 pub type Cursor<'a> = csv::Cursor<'a, Charset>;

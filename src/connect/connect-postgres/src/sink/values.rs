@@ -1,9 +1,9 @@
 //! The column type for a field, and its values as text that Postgres reads. Pure.
 
 use milena_connect_api::{DATE, DECIMAL, Schema, TIME, TIMESTAMP, Type, Value};
-use milena_formats::date::Calendar;
-use milena_formats::date::iso::{push_date, push_time};
-use milena_formats::decimal::Decimal;
+use milena_text::date::Calendar;
+use milena_text::date::iso::{push_date, push_time};
+use milena_text::decimal::Decimal;
 
 use super::settings::Flavor;
 use crate::calendar::{DAY, FIRST_DAY, FIRST_MILLISECOND, LAST_DAY, LAST_MILLISECOND};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use milena_connect_api::{Data, Field, Header, Headers, Record, Schema, Type, Value};
-use milena_formats::date::iso::push_digits;
+use milena_text::date::iso::push_digits;
 
 use super::envelope::{named, optional, required, source_field, text, transaction_field};
 use super::pgoutput::Lsn;

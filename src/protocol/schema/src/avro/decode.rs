@@ -2,7 +2,7 @@
 
 use std::fmt::{Debug, Display, Write};
 
-use milena_formats::decimal::Decimal;
+use milena_text::decimal::Decimal;
 
 use super::input::Input;
 use super::model::{Avro, Kind, Type, TypeId};

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::Index;
 use std::str::FromStr;
 
-use milena_formats::json;
+use milena_text::json;
 
 use crate::document::{Json, Object};
 

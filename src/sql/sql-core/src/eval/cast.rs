@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use base64::Engine;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
-use milena_formats::date::iso;
+use milena_text::date::iso;
 use milena_text::float::parse_float;
 
 use super::Outcome;

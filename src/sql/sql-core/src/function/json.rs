@@ -1,6 +1,6 @@
 //! Functions on strings that hold JSON.
 
-use milena_formats::json::{Json, Syntax};
+use milena_text::json::{Json, Syntax};
 
 use super::call::{Call, Prepared};
 use super::strings::bounded_array;

@@ -2,8 +2,8 @@
 
 use std::fmt::Write;
 
-use milena_formats::date::iso::format_offset;
-use milena_formats::date::{Calendar, letters, weekday};
+use milena_text::date::iso::format_offset;
+use milena_text::date::{Calendar, letters, weekday};
 
 use super::pattern::{Item, TimePattern, Unit};
 use super::{DAY, Zone};

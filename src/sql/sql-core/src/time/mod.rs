@@ -7,7 +7,7 @@ mod pattern;
 mod read;
 mod zone;
 
-pub(crate) use milena_formats::date::DAY_MS as DAY;
+pub(crate) use milena_text::date::DAY_MS as DAY;
 pub use pattern::TimePattern;
 pub(crate) use pattern::Unit;
 pub(crate) use zone::Zone;

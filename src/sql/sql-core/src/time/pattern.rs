@@ -1,6 +1,6 @@
 //! Compiles the patterns of Java's `DateTimeFormatter`, for the English of the United States.
 
-use milena_formats::date::letters::{MONTHS, Token, WEEKDAYS, tokens};
+use milena_text::date::letters::{MONTHS, Token, WEEKDAYS, tokens};
 
 use crate::EvalError;
 use crate::error::excerpt;

@@ -1,8 +1,8 @@
 //! Reads a date or time by a pattern.
 
-use milena_formats::date::iso::parse_offset;
-use milena_formats::date::letters::take_prefix;
-use milena_formats::date::{Calendar, weekday};
+use milena_text::date::iso::parse_offset;
+use milena_text::date::letters::take_prefix;
+use milena_text::date::{Calendar, weekday};
 
 use super::format::cut;
 use super::pattern::{Item, TimePattern, Unit};

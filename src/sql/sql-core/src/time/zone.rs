@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use milena_formats::date::iso::{format_offset, parse_offset};
+use milena_text::date::iso::{format_offset, parse_offset};
 
 use super::DAY;
 use crate::EvalError;

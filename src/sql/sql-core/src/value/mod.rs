@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-pub use milena_formats::decimal::{Decimal, Rounding};
+pub use milena_text::decimal::{Decimal, Rounding};
 pub(crate) use text::to_json;
 pub(crate) use untyped::{Order, order_of};
 

@@ -4,8 +4,8 @@ use std::fmt::{self, Write};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use milena_formats::date::iso;
-use milena_formats::json::{Escapes, push_string};
+use milena_text::date::iso;
+use milena_text::json::{Escapes, push_string};
 use milena_text::float::Float;
 
 use super::Value;

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use milena_formats::json::{Escapes, push_string};
+use milena_text::json::{Escapes, push_string};
 use milena_sql_core::{Field, SqlType, Value, format_double};
 
 /// How dates and times are written.

@@ -2,7 +2,7 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
-use milena_formats::csv::{self, Spaces};
+use milena_text::csv::{self, Spaces};
 use milena_sql_core::{SqlType, Value};
 
 use super::json_read::Parsed;

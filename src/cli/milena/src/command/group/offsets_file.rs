@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use milena_formats::csv::{self, Row, Spaces};
+use milena_text::csv::{self, Row, Spaces};
 use milena_types::{Offset, PartitionIndex, TopicName, TopicPartition};
 
 use crate::input::text::decode;

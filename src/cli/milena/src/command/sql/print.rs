@@ -5,7 +5,7 @@ use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
 use clap::ValueEnum;
-use milena_formats::csv;
+use milena_text::csv;
 use milena_runtime::Runtime;
 use milena_sql::Event;
 use milena_types::Instant;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use milena_connect_api::{Config, Data, Error, Field, Result, Schema, Type, Value};
-use milena_formats::date::Calendar;
+use milena_text::date::Calendar;
 use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, ReflectMessage, Value as Proto};
 
 use super::interpret::{Options, interpret, plain_fields, unions};

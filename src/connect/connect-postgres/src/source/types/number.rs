@@ -1,7 +1,7 @@
 //! The types `numeric` and `money`.
 
 use milena_connect_api::{Field, Schema, Type, Value};
-use milena_formats::decimal::{Decimal, Rounding};
+use milena_text::decimal::{Decimal, Rounding};
 
 use super::{Decimals, Modes};
 

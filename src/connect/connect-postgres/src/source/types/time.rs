@@ -1,8 +1,8 @@
 //! Dates, times and intervals, from the styles `ISO` and `postgres`.
 
 use milena_connect_api::{DATE, Schema, Type, Value};
-use milena_formats::date::Calendar;
-use milena_formats::date::iso::{format_date, push_time};
+use milena_text::date::Calendar;
+use milena_text::date::iso::{format_date, push_time};
 
 use super::Unit;
 use crate::calendar::{DAY, FIRST_DAY, FIRST_MILLISECOND, LAST_DAY, LAST_MILLISECOND, SECOND};

@@ -1,11 +1,11 @@
 //! JSON that keeps the order of keys and the digits of numbers, and is read and written as Java's Jackson does it.
 //!
 //! ```
-//! use milena_formats::json::{Json, Syntax};
+//! use milena_text::json::{Json, Syntax};
 //!
 //! let json = Json::parse(r#"{"z": 1.50, "a": [007]}"#, Syntax::Lenient, 10)?;
 //! assert_eq!(json.to_string(), r#"{"z":1.50,"a":[007]}"#);
-//! # Ok::<(), milena_formats::json::Error>(())
+//! # Ok::<(), milena_text::json::Error>(())
 //! ```
 //!
 //! Use `serde_json` wherever that does not matter. It cannot serve for schemas and records: it keeps order and
