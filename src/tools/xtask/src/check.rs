@@ -17,19 +17,21 @@ type Step = fn(&Path) -> Result<(), String>;
 pub fn run(root: &Path, tests: bool) -> ExitCode {
     let started = Instant::now();
     let first: [(&str, Step); 4] = [
-        ("format", |root| cargo(root, &["fmt", "--all", "--check"])),
+        ("format", |root| {
+            finish(Command::new(env!("CARGO")).args(["fmt", "--all", "--check"]).current_dir(root))
+        }),
         ("tidy", tidy_step),
         ("codegen", |root| codegen::run(root, true)),
-        ("build", |root| test::install().and_then(|()| cargo(root, &["test", "--workspace", "--no-run"]))),
+        ("build and clippy", build_step),
     ];
-    // the seeds come first, so that the tests get past cargo's lock before clippy takes it
-    let beside_tests: [(&str, Step); 3] =
-        [("seeds", seeds_step), ("clippy", clippy_step), ("fuzz", fuzz_step)];
+    // the seeds come first, so that the tests get past cargo's lock before the next step takes it
+    let beside_tests: [(&str, Step); 2] = [("seeds", seeds_step), ("fuzz", fuzz_step)];
+
     // the tests of real processes mostly wait, which leaves a core to the other steps
     let passed = passes(root, &first)
         && std::thread::scope(|scope| {
             let others = scope.spawn(|| passes(root, &beside_tests));
-            let tested = !tests || passes(root, &[("tests", test::run)]);
+            let tested = !tests || passes(root, &[("tests", |root| test::run(cargo_with_clippy(root)))]);
             others.join().is_ok_and(|passed| passed && tested)
         });
     if !passed {
@@ -52,12 +54,20 @@ fn passes(root: &Path, steps: &[(&str, Step)]) -> bool {
     })
 }
 
-fn clippy_step(root: &Path) -> Result<(), String> {
-    beside_tests(
-        root,
-        env!("CARGO"),
-        &["clippy", "--quiet", "--workspace", "--all-targets", "--", "-D", "warnings"],
-    )
+/// Builds and lints all targets.
+fn build_step(root: &Path) -> Result<(), String> {
+    test::install()?;
+    finish(cargo_with_clippy(root).args(["test", "--workspace", "--no-run"]))?;
+    // also the tests and benchmarks that only `qualify` runs
+    finish(cargo_with_clippy(root).args(["build", "--workspace", "--test=*", "--bench=*"]))
+}
+
+/// Cargo with clippy's driver as the compiler of the workspace. The driver is rustc with more lints, so one pass builds
+/// and lints. A separate `cargo clippy` would check all code and all dependencies a second time.
+fn cargo_with_clippy(root: &Path) -> Command {
+    let mut cargo = Command::new(env!("CARGO"));
+    cargo.current_dir(root).env("RUSTC_WORKSPACE_WRAPPER", "clippy-driver").env("CLIPPY_ARGS", "-Dwarnings");
+    cargo
 }
 
 /// Runs only the tidy checks.
@@ -107,10 +117,6 @@ fn seeds_step(root: &Path) -> Result<(), String> {
     sim(&["run", "--from", &from.to_string(), "--seeds", &SEEDS.to_string()])?;
     sim(&["oracles", "--check"])?;
     sim(&["museum", "--check", "--at-most", "0"])
-}
-
-fn cargo(root: &Path, arguments: &[&str]) -> Result<(), String> {
-    finish(Command::new(env!("CARGO")).args(arguments).current_dir(root))
 }
 
 /// Runs a program at a low priority, so that no test misses a timeout because of it.

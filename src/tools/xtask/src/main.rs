@@ -11,7 +11,7 @@ mod test;
 mod tidy;
 
 use std::path::Path;
-use std::process::ExitCode;
+use std::process::{Command, ExitCode};
 
 const USAGE: &str = "\
 usage: cargo xtask <tool>
@@ -28,7 +28,11 @@ fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
     match words.as_slice() {
-        ["test"] => done(test::run(root)),
+        ["test"] => {
+            let mut cargo = Command::new(env!("CARGO"));
+            cargo.current_dir(root);
+            done(test::run(cargo))
+        }
         ["check"] => check::run(root, true),
         ["check", "--no-tests"] => check::run(root, false),
         ["tidy"] => done(check::tidy_step(root)),

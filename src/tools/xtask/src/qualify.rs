@@ -29,7 +29,7 @@ const SECTIONS: &[Section] = &[
     Section {
         name: "kcat",
         shows: "kcat writes and reads a book with every codec, and while the node is killed, with and without idempotence",
-        command: &["cargo", "test", "--release", "-p", "milena", "--test", "binary", "kcat::"],
+        command: &["cargo", "test", "--profile=campaign", "-p", "milena", "--test", "binary", "kcat::"],
     },
     Section {
         name: "compose",
@@ -315,7 +315,7 @@ const SECTIONS: &[Section] = &[
     Section {
         name: "golden",
         shows: "every message of Kafka 4.4 at every version: Java's bytes decode to Java's values, and encode to the same",
-        command: &["cargo", "test", "--release", "-p", "milena-wire", "--test", "wire", "golden::"],
+        command: &["cargo", "test", "--profile=campaign", "-p", "milena-wire", "--test", "wire", "golden::"],
     },
     Section {
         name: "differential",
@@ -323,7 +323,7 @@ const SECTIONS: &[Section] = &[
         command: &[
             "cargo",
             "test",
-            "--release",
+            "--profile=campaign",
             "--manifest-path",
             "fuzz/Cargo.toml",
             "-p",
@@ -338,7 +338,7 @@ const SECTIONS: &[Section] = &[
         command: &[
             "cargo",
             "test",
-            "--release",
+            "--profile=campaign",
             "-p",
             "milena-wire",
             "-p",
@@ -379,10 +379,12 @@ const SECTIONS: &[Section] = &[
         command: &[
             "cargo",
             "test",
-            "--release",
+            "--profile=campaign",
             "-p",
             "milena",
-            "--test", "beside_kafka", "directories::",
+            "--test",
+            "beside_kafka",
+            "directories::",
             "--",
             "--test-threads=1",
         ],
@@ -390,12 +392,30 @@ const SECTIONS: &[Section] = &[
     Section {
         name: "kafka-quorum",
         shows: "a quorum of two Apache Kafka 4.3.1 voters and one Milena voter survives the loss of each kind of active controller",
-        command: &["cargo", "test", "--release", "-p", "milena", "--test", "beside_kafka", "quorum::"],
+        command: &[
+            "cargo",
+            "test",
+            "--profile=campaign",
+            "-p",
+            "milena",
+            "--test",
+            "beside_kafka",
+            "quorum::",
+        ],
     },
     Section {
         name: "siege",
         shows: "three nodes under load from Java's clients and librdkafka's are killed, frozen and cut off in 45 rounds: no record is missing, duplicated or out of order, and all replicas are equal",
-        command: &["cargo", "test", "--release", "-p", "milena", "--test", "beside_kafka", "siege::"],
+        command: &[
+            "cargo",
+            "test",
+            "--profile=campaign",
+            "-p",
+            "milena",
+            "--test",
+            "beside_kafka",
+            "siege::",
+        ],
     },
     Section {
         name: "kafka-replication",
@@ -403,10 +423,12 @@ const SECTIONS: &[Section] = &[
         command: &[
             "cargo",
             "test",
-            "--release",
+            "--profile=campaign",
             "-p",
             "milena",
-            "--test", "beside_kafka", "replication::",
+            "--test",
+            "beside_kafka",
+            "replication::",
             "--",
             "--test-threads=1",
         ],
@@ -414,7 +436,16 @@ const SECTIONS: &[Section] = &[
     Section {
         name: "kafka-takeover",
         shows: "a node that kafka-storage formatted is run by Milena, by Apache Kafka 4.3.1 and by Milena again, and keeps its data; kafka-metadata-shell reads its metadata log",
-        command: &["cargo", "test", "--release", "-p", "milena", "--test", "beside_kafka", "takeover::"],
+        command: &[
+            "cargo",
+            "test",
+            "--profile=campaign",
+            "-p",
+            "milena",
+            "--test",
+            "beside_kafka",
+            "takeover::",
+        ],
     },
     Section {
         name: "security-takeover",
@@ -429,7 +460,16 @@ const SECTIONS: &[Section] = &[
     Section {
         name: "kafka-tools",
         shows: "the tools of Apache Kafka 4.3.1 move partitions, elect leaders, and show log directories and the quorum",
-        command: &["cargo", "test", "--release", "-p", "milena", "--test", "beside_kafka", "tools::"],
+        command: &[
+            "cargo",
+            "test",
+            "--profile=campaign",
+            "-p",
+            "milena",
+            "--test",
+            "beside_kafka",
+            "tools::",
+        ],
     },
     Section {
         name: "codec-speed",

@@ -1,16 +1,21 @@
 //! `cargo xtask test`: installs the programs that the tests need, and runs all tests.
 
-use std::path::Path;
 use std::process::{Command, Stdio};
 
 /// The programs that the tests need, each with its Debian package.
 const PROGRAMS: [(&str, &str); 2] = [("kcat", "kcat"), ("openssl", "openssl")];
 
-/// Runs all tests of the workspace. The error names missing programs or says that a test failed.
-pub fn run(root: &Path) -> Result<(), String> {
+/// Runs all tests of the workspace with `cargo`. The error names missing programs or says that a test failed.
+pub fn run(mut cargo: Command) -> Result<(), String> {
     install()?;
-    let arguments = ["test", "--workspace", "--no-fail-fast"];
-    let status = Command::new(env!("CARGO")).args(arguments).current_dir(root).status();
+
+    // The tests of real processes mostly wait, so more of them run at a time than there are cores.
+    if std::env::var_os("RUST_TEST_THREADS").is_none() {
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        cargo.env("RUST_TEST_THREADS", (cores + 2).to_string());
+    }
+
+    let status = cargo.args(["test", "--workspace", "--no-fail-fast"]).status();
     match status {
         Ok(status) if status.success() => Ok(()),
         Ok(status) => Err(format!("cargo test --workspace: {status}")),

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use encoding_rs::Encoding;
 use milena_connect_api::{Data, Error, Result, Schema, Value};
 use milena_connect_convert::PlainJson;
-use milena_text::csv::Stop;
 use milena_runtime::File;
+use milena_text::csv::Stop;
 use serde_json::{Value as Json, json};
 
 use super::table::{self, Layout, Table};

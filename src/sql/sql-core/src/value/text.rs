@@ -5,8 +5,8 @@ use std::fmt::{self, Write};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use milena_text::date::iso;
-use milena_text::json::{Escapes, push_string};
 use milena_text::float::Float;
+use milena_text::json::{Escapes, push_string};
 
 use super::Value;
 use crate::SqlType;

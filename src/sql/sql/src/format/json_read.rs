@@ -1,8 +1,8 @@
 //! Reads JSON as values of known types. Fields that nothing asks for are checked and skipped, without being copied.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use milena_text::json::{self, Problem, Reader, Syntax};
 use milena_sql_core::{Decimal, SqlType, Value, cast};
+use milena_text::json::{self, Problem, Reader, Syntax};
 
 const DEPTH_MAX: usize = 100;
 

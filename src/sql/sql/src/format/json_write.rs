@@ -3,8 +3,8 @@
 use std::fmt::Write;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use milena_text::json::{Escapes, push_string};
 use milena_sql_core::{Field, SqlType, Value, format_double};
+use milena_text::json::{Escapes, push_string};
 
 /// How dates and times are written.
 #[derive(Clone, Copy, PartialEq, Eq)]

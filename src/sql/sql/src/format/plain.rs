@@ -2,8 +2,8 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
-use milena_text::csv::{self, Spaces};
 use milena_sql_core::{SqlType, Value};
+use milena_text::csv::{self, Spaces};
 
 use super::json_read::Parsed;
 

@@ -5,9 +5,9 @@ use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
 use clap::ValueEnum;
-use milena_text::csv;
 use milena_runtime::Runtime;
 use milena_sql::Event;
+use milena_text::csv;
 use milena_types::Instant;
 use unicode_width::UnicodeWidthStr;
 

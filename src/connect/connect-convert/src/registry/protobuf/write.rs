@@ -1,8 +1,8 @@
 //! Writes a value as a Protobuf message. Fields are matched by name, and written in the order of their numbers.
 
 use milena_connect_api::{Config, Data, Result, Schema, Value};
-use milena_text::date::Calendar;
 use milena_schema::varint::put_signed;
+use milena_text::date::Calendar;
 use prost_reflect::prost::encoding::WireType::{self, LengthDelimited, SixtyFourBit, ThirtyTwoBit, Varint};
 use prost_reflect::prost::encoding::{encode_key, encode_varint};
 use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
