@@ -1,8 +1,6 @@
 //! Milena reads and validates the output of Kafka's own classes, and the other way round. `golden/Golden.java
 //! write` wrote `golden/*.bin`. This test writes `milena-*.bin`, and `Golden.java read` checks every field of
 //! them.
-#![allow(clippy::disallowed_methods, reason = "a test reads and leaves files")]
-
 use std::path::Path;
 
 use bytes::Bytes;

@@ -1,5 +1,7 @@
 //! Tests of record batches through the crate's public API. `bomb` is a program of its own.
 
+#![allow(clippy::disallowed_methods, reason = "tests read and leave files")]
+
 mod bounds;
 mod golden;
 mod legacy;

@@ -3,8 +3,6 @@
 //! depend on a codec's version. Each is produced to a topic that keeps the codec, produced to a topic with
 //! another codec, and read by a consumer. Kafka's own classes provided the expected results
 //! (`golden/Verdicts.java`), as in `verdicts.rs`.
-#![allow(clippy::disallowed_methods, reason = "a test leaves a file")]
-
 use std::collections::BTreeMap;
 use std::path::Path;
 

@@ -1,7 +1,5 @@
 //! `compression.type`: a batch is stored in the topic's codec like in Kafka's LogValidator, whose results are
 //! in `golden/java-stored-*.bin`. Records and header are equal, except for codec, length and CRC.
-#![allow(clippy::disallowed_methods, reason = "a test reads files")]
-
 use bytes::Bytes;
 use milena_batch::*;
 use milena_types::*;

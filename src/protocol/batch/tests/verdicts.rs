@@ -3,8 +3,6 @@
 //! topic. Kafka's own classes provided the expected results (`golden/Verdicts.java`). They are stored with a
 //! checksum of all cases, including request versions and topic settings. This test writes the cases to a
 //! file, so that Kafka can judge them again.
-#![allow(clippy::disallowed_methods, reason = "a test reads and leaves files")]
-
 use std::collections::BTreeMap;
 use std::path::Path;
 

@@ -123,3 +123,30 @@ impl Bootstrap {
         Ok(Client::with_security(runtime, or_local(file.bootstrap(&self.bootstrap)?), config, security))
     }
 }
+
+#[cfg(all(test, feature = "connect", feature = "sql", feature = "streams"))]
+mod tests {
+    use clap::CommandFactory;
+
+    /// Appends the help of `command`, and then that of each command below it.
+    fn append_help(command: &mut clap::Command, text: &mut String) {
+        let name = command.get_bin_name().unwrap_or("milena").to_owned();
+        text.push_str(&format!("$ {name} --help\n{}\n", command.render_long_help()));
+
+        for subcommand in command.get_subcommands_mut() {
+            if subcommand.get_name() != "help" {
+                append_help(subcommand, text);
+            }
+        }
+    }
+
+    #[test]
+    fn the_help_of_every_command() {
+        let mut command = super::Cli::command().term_width(100);
+        command.build();
+
+        let mut text = String::new();
+        append_help(&mut command, &mut text);
+        insta::assert_snapshot!("help", text);
+    }
+}
